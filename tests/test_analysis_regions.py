@@ -4,7 +4,8 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.measures import answer, measure, spelled
+from replication.analysis.headline import answer
+from replication.analysis.measures import measure, spelled
 from replication.protocol import Family
 from replication.report.rows import short
 from replication.simulation.execute import simulate

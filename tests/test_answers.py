@@ -7,7 +7,8 @@ import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.measures import answer, written
+from replication.analysis.headline import answer
+from replication.analysis.measures import written
 from replication.backends.registry import load_backend
 from replication.plan.load import list_scenarios, load_scenario
 from replication.plan.measures import MEASURES, Unit, answer_problems, unit_ns

@@ -18,6 +18,7 @@ from replication.analysis.findings import (
     Verdict,
     combine,
 )
+from replication.analysis.headline import answer
 from replication.analysis.latency import (
     availability,
     lag_share,
@@ -29,7 +30,7 @@ from replication.analysis.latency import (
 )
 from replication.analysis.leadership import leadership, leases, role_periods, split_brains, standbys
 from replication.analysis.ledger import ledger
-from replication.analysis.measures import answer, measure, written
+from replication.analysis.measures import measure, written
 from replication.analysis.records.data import ConflictLedger, Staleness
 from replication.analysis.staleness import pbs, staleness
 from replication.analysis.traffic import bytes_between_regions

@@ -13,7 +13,8 @@ from rich.table import Table as Printed
 from rich.text import Text
 
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, combine
-from replication.analysis.measures import answer, measure, written
+from replication.analysis.headline import answer
+from replication.analysis.measures import measure, written
 from replication.backends.models import models
 from replication.backends.registry import LIKE
 from replication.plan.measures import find_measure

@@ -1,0 +1,107 @@
+"""The headline of a run: the scenario's answer template, filled in with the metrics of each side.
+
+``plan.measures`` defines the template syntax. A side that lacks a metric is left out of the
+brackets that name it.
+"""
+
+import re
+from collections.abc import Mapping
+
+from replication.analysis.caveats import caveats, counted
+from replication.analysis.findings import SideFindings
+from replication.analysis.measures import have_other_disks, measure, written
+from replication.plan.measures import EACH_SIDE, FIELD, LEADER_REGION, SYSTEM, find_measure
+
+BUSY = "This machine was too busy: times and shares say nothing about either side."
+_SENTENCES = re.compile(r"(?<=\.) ")
+_JOINED = re.compile(r", | and | or ")  # a clause that says several things
+_AFTER_SYSTEM = re.compile(r"(?<=\{system\})[^{]+(?=\{)")
+_AFTER_ALL = re.compile(r"[^{}]*$")
+_TIMES = {1: "once", 2: "twice"}
+
+
+def answer(template: str, sides: Mapping[str, SideFindings]) -> str:
+    """Return the answer in one or a few sentences; empty where the run can tell nothing.
+
+    A side that broke has no part in it: what broke it is said first.
+    """
+    broke = [f"{side.title} broke: {side.problems[0]}." for side in sides.values() if side.problems]
+    sides = {name: side for name, side in sides.items() if not side.problems}
+    if any(side.machine.too_busy for side in sides.values()):
+        timeless = [each for each in _SENTENCES.split(template) if _is_about_data(each)]
+        template = " ".join([*timeless, BUSY])
+    if have_other_disks(sides.values()):
+        template = " ".join(each for each in _SENTENCES.split(template) if not _is_timed(each))
+    said = _filled(template, sides) if template else ""
+    return " ".join([*broke, *([said] if said else []), *caveats(template, sides)])
+
+
+def _is_about_data(sentence: str) -> bool:
+    """Whether every measure in it is true however slow the machine was."""
+    found = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
+    return all(each is not None and each.is_of_data for each in found)
+
+
+def _is_timed(sentence: str) -> bool:
+    """Whether it says how long operations took."""
+    found = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
+    return any(each is not None and each.is_latency for each in found)
+
+
+def _filled(template: str, sides: Mapping[str, SideFindings]) -> str:
+    """Return the sentences of the template whose measures some side has."""
+    said = []
+    for sentence in _SENTENCES.split(template):
+        text = sentence
+        for part in EACH_SIDE.findall(sentence):
+            clauses = _clauses(part, sides)
+            if not clauses:
+                break
+            text = text.replace(f"[{part}]", ("; " if _JOINED.search(part) else ", ").join(clauses))
+        else:
+            said.append(text[:1].upper() + text[1:])
+    return " ".join(said)
+
+
+def _clauses(part: str, sides: Mapping[str, SideFindings]) -> list[str]:
+    """Return what is said of each side that has all the measures.
+
+    The second is short where that is clear: "Raft lost 0 of 505 acknowledged writes, Dynamo 16 of
+    498".
+    """
+    found: list[str] = []
+    for side in sides.values():
+        short = bool(found) and not _JOINED.search(part)
+        words = _AFTER_SYSTEM.sub(" ", _AFTER_ALL.sub("", part)) if short else part
+        found += filter(None, [_clause(words, side, short=short)])
+    return found
+
+
+def _clause(words: str, side: SideFindings, *, short: bool) -> str | None:
+    """Return the words with every field filled, None if this side lacks a measure."""
+    text = words
+    for field in FIELD.finditer(words):
+        value = _value(field, side, short=short)
+        if value is None:
+            return None
+        text = text.replace(field[0], value, 1)
+    return text
+
+
+def _value(field: re.Match[str], side: SideFindings, *, short: bool) -> str | None:
+    """Return what stands for a field of the template, None if this side lacks it."""
+    name, noun = field.groups()
+    if name == SYSTEM:
+        return side.title
+    if name == LEADER_REGION:
+        return ", then ".join(side.leader_regions) or None
+    value = measure(side, name)
+    if value is None:
+        return None
+    if not noun:
+        return written(name, value)
+    if noun == "time" and value in _TIMES:
+        return _TIMES[int(value)]
+    if value or noun == "time" or field.string[: field.start()].endswith(" of "):
+        return f"{value:,.0f}" if short and noun != "time" else counted(value, noun)
+    return "none" if short else f"no {noun}s"

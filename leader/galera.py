@@ -25,7 +25,7 @@ from replication.engines.open_transactions import Decide, Found, OpenTransaction
 from replication.engines.transaction import KEPT, Isolation, Transaction
 from replication.errors import Conflict, InvalidRequest, QuorumUnreachable
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting
+from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 _T = TypeVar("_T")
@@ -80,6 +80,13 @@ class GaleraSettings:
             yield f"retries is {self.retries}, expected 0 or more"
         if self.synced not in SYNCED_S:
             yield f"synced is {self.synced}, expected 0, 1 or 2"
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return [
+            "sync reads" if self.sync_reads else "no sync wait",
+            f"suspect timeout {setting_duration(self.silence_ns)}",
+        ]
 
 
 class Galera(Engine):
@@ -413,6 +420,7 @@ backend = Backend(
     family=Family.LEADER,
     title="MariaDB Galera",
     settings_type=GaleraSettings,
+    summary=GaleraSettings.summary,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Galera,

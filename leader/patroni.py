@@ -14,7 +14,7 @@ from leader.postgresql_transactions import ISOLATION, KEEPS, SHIPPED
 from replication.engines.engine import Host, Synced, not_root, seconds
 from replication.engines.transaction import KEPT, Isolation
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting
+from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import storage_pb2
 
 API_PORT = 8008
@@ -34,6 +34,10 @@ class PatroniSettings:
         """Yield what Patroni would refuse."""
         if self.ttl_ns < 20 * SECOND_NS:
             yield "ttl is too short, expected at least 20s"
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return ["sync" if self.sync else "async", f"ttl {setting_duration(self.ttl_ns)}"]
 
 
 class Patroni(Server):
@@ -137,6 +141,7 @@ backend = Backend(
     family=Family.LEADER,
     title="PostgreSQL with Patroni",
     settings_type=PatroniSettings,
+    summary=PatroniSettings.summary,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Patroni,

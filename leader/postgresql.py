@@ -24,7 +24,7 @@ from replication.engines.engine import (
 )
 from replication.engines.transaction import KEPT, Isolation
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting
+from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import storage_pb2
 
 SECOND_NS = 1_000_000_000
@@ -72,6 +72,14 @@ class PostgresqlSettings:
     def waits_for(self, members: int) -> int:
         """Return how many standbys confirm a write before it is acknowledged."""
         return members // 2 if self.copies is None else self.copies
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        standbys = self.waits_for(members) if self.synced else 0
+        return [
+            f"sync to {standbys} of {members - 1} standbys" if standbys else "async",
+            f"failover after {setting_duration(self.failover_after_ns)}",
+        ]
 
 
 class Postgresql(Server):
@@ -312,6 +320,7 @@ backend = Backend(
     family=Family.LEADER,
     title="PostgreSQL with our monitor",  # whose failovers decide what is lost or old
     settings_type=PostgresqlSettings,
+    summary=PostgresqlSettings.summary,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Postgresql,

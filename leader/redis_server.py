@@ -12,7 +12,7 @@ from typing import Any, ClassVar
 from replication.engines.engine import Engine, Held, Host, Package, Synced
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, NotLeader
-from replication.protocol import MILLISECOND_NS, setting
+from replication.protocol import MILLISECOND_NS, setting, setting_duration
 from replication.v1 import storage_pb2
 
 PORT, SENTINEL_PORT = 6379, 26379
@@ -72,6 +72,14 @@ class ServerSettings:
             yield "down_after is too short, expected at least 100ms"
         if not 0 <= self.copies < members:
             yield f"copies is {self.copies}, expected 0 to {members - 1}"
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return [
+            f"WAIT {self.copies}" if self.copies else "async",
+            f"fsync {self.synced}",
+            f"failover after {setting_duration(self.down_after_ns)}",
+        ]
 
 
 class Server(Engine):

@@ -15,7 +15,7 @@ from replication.engines.engine import LOGBACK, Engine, Held, Host, Package, cal
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, InvalidRequest, Unreachable
 from replication.promises import Promises
-from replication.protocol import Backend, Family, setting
+from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 CLIENT_PORT, PEER_PORT, ELECTION_PORT = 2181, 2888, 3888
@@ -41,6 +41,10 @@ class ZookeeperSettings:
         """Yield what ZooKeeper would not bear."""
         if self.silence_ns < 5 * TICK_MS * 1_000_000:
             yield f"silence is too short, expected at least {5 * TICK_MS}ms"
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return [f"failure timeout {setting_duration(self.silence_ns)}"]
 
 
 class Zookeeper(Engine):
@@ -317,6 +321,7 @@ backend = Backend(
     family=Family.LEADER,
     title="ZooKeeper",
     settings_type=ZookeeperSettings,
+    summary=ZookeeperSettings.summary,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,
     engine=Zookeeper,

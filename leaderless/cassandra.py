@@ -69,6 +69,10 @@ class CassandraSettings:
             if count not in offered:
                 yield f"{name} is {count}, expected one of {', '.join(map(str, offered))}"
 
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return ["strict", "LWW", f"{self.synced} sync"]
+
 
 class Cassandra(Engine):
     """One session a node, so that the node that is asked is the one that answers."""
@@ -410,6 +414,7 @@ backend = Backend(
     family=Family.LEADERLESS,
     title="Cassandra",
     settings_type=CassandraSettings,
+    summary=CassandraSettings.summary,
     consistencies=frozenset(
         {storage_pb2.CONSISTENCY_ONE, storage_pb2.CONSISTENCY_QUORUM, storage_pb2.CONSISTENCY_ALL}
     ),

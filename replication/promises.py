@@ -63,6 +63,7 @@ class Promises:
     n: int = 0
     r: int = 0
     w: int = 0
+    read_level: str = ""  # of a read that names none, if a setting chooses it: "lease"
     has_leader: bool = False  # one node at a time takes the writes, of all keys
     forwards: bool = False  # the others pass writes on to it, rather than name it
     election: Election | None = None

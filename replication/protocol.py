@@ -39,6 +39,7 @@ from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.wording.amounts import MILLISECOND_NS as MILLISECOND_NS
 from replication.wording.amounts import SECOND_NS as SECOND_NS
+from replication.wording.amounts import setting_duration as setting_duration  # for ``summary``
 
 if TYPE_CHECKING:
     from replication.backends.models import Model
@@ -315,6 +316,11 @@ class Backend:
     hosted: bool = False  # its cores are ``HostedCore``
     fixed_members: bool = False  # nobody joins, leaves or is replaced
     model: "Model | None" = None  # of another system; its settings are the defaults
+    # By settings and number of members: phrases for column heads, such as "async". Quorums, the
+    # election timeout and the read level are taken from the promises.
+    summary: Callable[[Any, int], list[str]] = field(
+        default=lambda settings, members: [], kw_only=True
+    )
     # The first release took these in the place of ``promises``.
     promise: InitVar[Callable[[Any], str] | None] = None
     single_register: InitVar[bool] = False

@@ -48,6 +48,7 @@ backend = Backend(
     title="Several leaders",
     message_type=multi_leader_pb2.MultiLeaderMessage,
     settings_type=MultiLeaderSettings,
+    summary=MultiLeaderSettings.summary,
     create=create,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,

@@ -87,6 +87,13 @@ class MultiLeaderSettings:
                 f"election_timeout_max = {self.election_timeout_max_ns / 1e6:g}ms"
             )
 
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        if self.mode is Mode.CERTIFIED:
+            return ["certified"]
+        phrases = ["async", "one leader per key" if self.home else self.versions.summary]
+        return phrases if self.topology is Topology.ALL else [*phrases, f"{self.topology} topology"]
+
 
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     """Return what several leaders with these settings guarantee."""
@@ -132,6 +139,7 @@ def _certified(settings: MultiLeaderSettings) -> Promises:
         converges=True,
         idempotent=True,
         transactions=True,
+        read_level=settings.read.value,
         has_leader=True,
         forwards=True,
         election=Election(

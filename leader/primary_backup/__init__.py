@@ -60,6 +60,7 @@ backend = Backend(
     title="Primary-backup",
     message_type=primary_backup_pb2.PrimaryBackupMessage,
     settings_type=PrimaryBackupSettings,
+    summary=PrimaryBackupSettings.summary,
     create=PrimaryBackupCore,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LEASE, storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,

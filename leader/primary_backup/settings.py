@@ -6,7 +6,7 @@ from enum import StrEnum
 
 from leader.raft.membership import majority
 from replication.promises import Election, Promises
-from replication.protocol import setting
+from replication.protocol import setting, setting_duration
 
 
 def lossless_standbys(members: int) -> int:
@@ -157,6 +157,18 @@ class PrimaryBackupSettings:
             return self.semi_sync_standbys
         return lossless_standbys(members)
 
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        phrases = [self.mode.value]
+        if self.mode is Mode.SEMI_SYNC:
+            phrases = [f"semi-sync ({self.standbys_needed(members)} of {members - 1})"]
+        if not self.fencing:
+            phrases.append("no fencing")
+        if self.failover is FailoverMode.MANUAL:
+            return [*phrases, "manual failover"]
+        failover_ns = self.detection_timeout_ns + self.promotion_delay_ns
+        return [*phrases, f"failover after {setting_duration(failover_ns)}"]
+
 
 def is_lossless(settings: PrimaryBackupSettings, members: int) -> bool:
     """Return whether every failover keeps all acknowledged writes, while a majority of disks lives.
@@ -182,6 +194,7 @@ def promises(settings: PrimaryBackupSettings, members: int) -> Promises:
         fresh=settings.default_read is DefaultRead.PRIMARY,
         converges=True,
         transactions=True,
+        read_level=settings.default_read.value,
         has_leader=True,
         election=Election(
             heartbeat_ns=settings.heartbeat_ns,

@@ -83,6 +83,7 @@ backend = Backend(
     title="Raft",
     message_type=raft_pb2.RaftMessage,
     settings_type=RaftSettings,
+    summary=RaftSettings.summary,
     create=create,
     consistencies=frozenset(
         {

@@ -134,6 +134,11 @@ class RaftSettings:
         names = self.preferred
         return names.index(node) if node in names else len(names)
 
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
+        return [phrase for phrase, enabled in features.items() if not enabled]
+
 
 def promises(settings: RaftSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""
@@ -145,6 +150,7 @@ def promises(settings: RaftSettings, members: int) -> Promises:
         converges=True,
         idempotent=settings.sessions,
         transactions=True,
+        read_level=settings.default_read.value,
         has_leader=True,
         election=Election(
             heartbeat_ns=settings.heartbeat_ns,

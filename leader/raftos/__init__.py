@@ -38,6 +38,7 @@ backend = Backend(
     title="raftos 0.2.6",
     message_type=raftos_pb2.RaftosDatagram,
     settings_type=RaftosSettings,
+    summary=RaftosSettings.summary,
     create=RaftosCore,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,

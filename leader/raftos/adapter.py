@@ -39,6 +39,7 @@ from replication.protocol import (
     Send,
     StorageResponse,
     setting,
+    setting_duration,
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
@@ -75,6 +76,10 @@ class RaftosSettings:
                 yield f"{name.removesuffix('_ns')} is {value}, expected at least 1"
         if self.election_interval_spread < 2:
             yield f"election_interval_spread is {self.election_interval_spread}, expected 2 or more"
+
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        return [f"heartbeat {setting_duration(self.heartbeat_interval_ns)}"]
 
 
 def promises(settings: RaftosSettings, members: int) -> Promises:

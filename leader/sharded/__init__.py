@@ -42,6 +42,7 @@ backend = Backend(
     title="Sharded Raft",
     message_type=sharded_pb2.ShardedMessage,
     settings_type=ShardedSettings,
+    summary=ShardedSettings.summary,
     create=create,
     consistencies=frozenset(
         {

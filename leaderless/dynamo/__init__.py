@@ -98,6 +98,7 @@ backend = Backend(
     title="Dynamo",
     message_type=dynamo_pb2.DynamoMessage,
     settings_type=DynamoSettings,
+    summary=DynamoSettings.summary,
     create=DynamoCore,
     consistencies=frozenset(
         {

@@ -274,6 +274,15 @@ class DynamoSettings:
         if self.hedge_percentile is not None and not 50 <= self.hedge_percentile < 100:
             yield f"hedge_percentile is {self.hedge_percentile}, expected 50 to less than 100"
 
+    def summary(self, members: int) -> list[str]:
+        """Return the settings that column heads show."""
+        phrases = [str(self.quorum), Versions(self.versions).summary]
+        if self.quorum == Quorum.SLOPPY and (self.pr or self.pw):
+            phrases[0] += f" (PR={self.pr} PW={self.pw})"
+        if self.resolve != Resolve.SIBLINGS:
+            phrases.append(f"resolved by {self.resolve}")
+        return phrases
+
 
 def promises(settings: DynamoSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""

@@ -134,6 +134,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         interrupted=history.interrupted,
         problems=[*history.problems, *view.problems[:5]],
         settings=dict(history.settings),
+        configuration=history.configuration,
     )
 
 

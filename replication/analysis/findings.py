@@ -164,6 +164,7 @@ class SideFindings:
     interrupted: bool = False
     problems: list[str] = field(default_factory=list)
     settings: dict[str, Any] = field(default_factory=dict)
+    configuration: str = ""  # for column heads: "N=3 R=2 W=2, strict, siblings"
 
     @property
     def promises_nothing(self) -> bool:

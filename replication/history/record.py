@@ -218,6 +218,7 @@ class History:
     workload: str = "register"  # what values mean: register, counter, set, append (client.updates)
     wall_start_ns: int = 0  # Unix time of time 0
     settings: dict[str, Any] = field(default_factory=dict)
+    configuration: str = ""  # the settings that decide the result, for column heads
     interrupted: bool = False
     problems: list[str] = field(default_factory=list)  # what broke the run itself
     conditions: str = ""  # of a real database: who fails over, and what is not at its default

@@ -34,12 +34,18 @@ def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
         return replace(own, sentence=f'{own.sentence} Reads ask for "{level}", and may be stale.')
     if not {"r", "w"} <= {each.name for each in fields(settings)}:
         return own
-    reads = min(_asked(plan, family, own, OperationKind.GET), default=own.r)
-    writes = min(_asked(plan, family, own, OperationKind.PUT, OperationKind.DELETE), default=own.w)
+    reads, writes = quorums(plan, family, own)
     if (reads, writes) == (own.r, own.w):
         return own
     asked = backend.promises(replace(settings, r=reads, w=writes), members)
     return replace(own, sentence=asked.sentence, fresh=asked.fresh)
+
+
+def quorums(plan: Plan, family: Family, own: Promises) -> tuple[int, int]:
+    """Return the smallest R and W that the workload's requests wait for."""
+    reads = min(_asked(plan, family, own, OperationKind.GET), default=own.r)
+    writes = min(_asked(plan, family, own, OperationKind.PUT, OperationKind.DELETE), default=own.w)
+    return reads, writes
 
 
 def _of_transactions(plan: Plan, family: Family, own: Promises) -> Promises:

@@ -54,6 +54,8 @@ class Table:
     columns: list[str]
     rows: list[list[str]]
     note: str = ""
+    # Of the sides in a comparison, by the head of their column or the label of their row.
+    configurations: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
@@ -137,6 +139,10 @@ class Head:
     def __str__(self) -> str:
         return f"{self.side}: {self.title}"
 
+    def configured(self, name: str) -> str:
+        """Return ``name`` with the side's configuration, if its run stored one."""
+        return f"{name} ({self.found.configuration})" if self.found.configuration else name
+
     @property
     def kept(self) -> str:
         """Return "Raft kept its promises", or why that is not known."""
@@ -200,6 +206,11 @@ class Summary:
         return [Head(name, side) for name, side in self.run.sides.items()]
 
     @property
+    def configurations(self) -> list[str]:
+        """The configuration of each side, in the order of ``heads``."""
+        return [side.configuration for side in self.run.sides.values()]
+
+    @property
     def remarks(self) -> list[str]:
         """The sentences that belong to the figures."""
         return remarks([self.run])
@@ -244,7 +255,7 @@ class Summary:
 
     def side_by_side(self, section: Section) -> Table:
         """Return a section as text, with the comparisons if it has any."""
-        columns = ["", *map(str, self.heads)]
+        columns = ["", *(head.configured(str(head)) for head in self.heads)]
         rows = [[row.label, *map(row.text, self.run.sides)] for row in section.rows]
         if any(row.note for row in section.rows):
             columns.append(self.note_title)

@@ -45,6 +45,7 @@ def page(summary: Summary, trace: Trace | None = None) -> str:
         summary=summary,
         trace=trace,
         titles=[side.title for side in sides],
+        configurations={side.title: side.configuration for side in sides},
         short=[[row.label, *map(row.text, summary.run.sides)] for row in summary.short],
         outcomes=figure.outcomes(summary),
         figure=drawing,

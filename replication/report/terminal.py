@@ -15,11 +15,13 @@ from rich.table import Table
 from rich.text import Text
 
 from replication.report import formats
+from replication.report.configurations import terminal_heads
 from replication.report.model import Summary
 from replication.report.page import markdown
 
 FULL_WIDTH_MAX = 110  # longer lines are hard to follow across
 SHORT_WIDTH_MAX = 80
+CONFIGURATION_WIDTH_MIN = 16
 CAUTIONS_MAX = 2  # above the table; the page has them all
 _ASCII = str.maketrans(
     {
@@ -38,7 +40,8 @@ _ASCII = str.maketrans(
 
 def print_answer(console: Console, summary: Summary, page: str | None = None) -> None:
     """Print what a reader came for; ``page`` is the path of the HTML report when there is one."""
-    _print(console, _short(summary), min(console.width, SHORT_WIDTH_MAX), summary, page)
+    width = min(console.width, SHORT_WIDTH_MAX)
+    _print(console, _short(summary, width), width, summary, page)
 
 
 def print_summary(console: Console, summary: Summary, page: str | None = None) -> None:
@@ -71,7 +74,7 @@ def _print(
     console.file.flush()
 
 
-def _short(summary: Summary) -> Iterable[RenderableType]:
+def _short(summary: Summary, width: int) -> Iterable[RenderableType]:
     yield Text(summary.run.answer or summary.verdict_words, style="bold")
     for each in [mark for mark in summary.trust if mark.serious][:CAUTIONS_MAX]:
         yield Text.assemble(("!", "bold yellow"), f"  {each}")
@@ -79,8 +82,11 @@ def _short(summary: Summary) -> Iterable[RenderableType]:
     if summary.short:
         table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
         table.add_column("")
-        for head in summary.heads:
-            table.add_column(Text(head.title), justify="right")
+        titles = [head.title for head in summary.heads]
+        room = width - max(len(row.label) for row in summary.short)
+        column_width = max(room // len(titles) - 2, CONFIGURATION_WIDTH_MIN)
+        for head in terminal_heads(titles, summary.configurations, column_width):
+            table.add_column(head, justify="right")
         for row in summary.short:
             table.add_row(row.label, *map(row.text, summary.run.sides))
         yield table

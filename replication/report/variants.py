@@ -20,6 +20,7 @@ from replication.backends.registry import LIKE
 from replication.plan.measures import find_measure
 from replication.protocol import Family
 from replication.report import figure, formats, rows
+from replication.report.configurations import terminal_head, terminal_heads
 from replication.report.model import Cell, Row, Table, missed_words, remarks
 from replication.report.page import environment, short_markdown
 from replication.report.summary import summarize
@@ -116,11 +117,14 @@ def _names(heads: Sequence[str]) -> dict[str, str]:
 def grid(found: Sequence[RunFindings], columns_max: int) -> Table:
     """Return the table with a column for each variant, or a row if there are more."""
     heads, compared = list(columns(found)), table(found)
+    configured = {head: sides[0].configuration for head, sides in columns(found).items()}
     if len(heads) <= columns_max:
-        return Table("", heads, [[row.label, *map(row.text, heads)] for row in compared])
+        lines = [[row.label, *map(row.text, heads)] for row in compared]
+        return Table("", heads, lines, configurations=configured)
     names = _names(heads)
     lines = [[names[head], *(row.text(head) for row in compared)] for head in heads]
-    return Table("", [row.label for row in compared], lines)
+    configured = {names[head]: text for head, text in configured.items()}
+    return Table("", [row.label for row in compared], lines, configurations=configured)
 
 
 def originals(found: Sequence[RunFindings]) -> dict[str, str]:
@@ -144,10 +148,16 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
     fit = max(1, (console.width - label_width) // (_COLUMN_WIDTH + _GAP))
     printed = Printed(box=None, pad_edge=False, padding=(0, _GAP, 0, 0), show_edge=False)
     printed.add_column("", max_width=_LABEL_WIDTH, no_wrap=len(said) == 1)
-    for heading in shown.columns[:fit]:
-        printed.add_column(Text(heading.replace(", ", "\n", 1)), justify="right")
-    for row in shown.rows:
-        printed.add_row(*row[: fit + 1])
+    headings = shown.columns[:fit]
+    titles = [heading.replace(", ", "\n", 1) for heading in headings]
+    configured = [shown.configurations.get(heading, "") for heading in headings]
+    column_width = (console.width - label_width) // max(len(headings), 1) - _GAP
+    for head in terminal_heads(titles, configured, column_width):
+        printed.add_column(head, justify="right")
+    label_room = min(console.width - len(headings) * (_COLUMN_WIDTH + _GAP), _LABEL_WIDTH)
+    for label, *cells in shown.rows:
+        text = shown.configurations.get(label, "")
+        printed.add_row(terminal_head(label, text, max(label_room, label_width)), *cells[:fit])
     console.print(printed)
     console.print()
     for title, words in originals(found).items():
@@ -199,7 +209,7 @@ def markdown_table(found: Sequence[RunFindings]) -> str:
         return short_markdown(question, answers(found), grid(found, COLUMNS_MAX), notes)
     summary = summarize(found[0])
     lines = [[row.label, *map(row.text, summary.run.sides)] for row in summary.short]
-    shown = Table("", [head.title for head in summary.heads], lines)
+    shown = Table("", [head.configured(head.title) for head in summary.heads], lines)
     doubts = [str(mark) for mark in summary.trust if mark.serious]
     notes = [*doubts, *summary.remarks, summary.as_expected]
     answer = summary.run.answer or summary.verdict_words

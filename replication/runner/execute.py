@@ -16,6 +16,7 @@ from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
 from replication.history.delays import quiet_times, undisturbed
+from replication.plan.configuration import configuration
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.promised import promised
@@ -144,6 +145,7 @@ class Side:
             workload=plan.workload.kind,
             wall_start_ns=system.clock.unix_ns(),
             settings=asdict(choice.settings),
+            configuration=configuration(plan, family, backend),
         )
 
     @property

@@ -204,6 +204,11 @@ class Versions(StrEnum):
         """Whether concurrent writes stay, all of them."""
         return self in (Versions.DVV, Versions.VERSION_VECTOR)
 
+    @property
+    def summary(self) -> str:
+        """The conflict handling as column heads show it."""
+        return {"dvv": "siblings", "lww": "LWW", "hlc": "LWW (HLC)"}.get(self, "siblings (VV)")
+
 
 @dataclass(slots=True, eq=False)
 class Siblings:

@@ -1,0 +1,47 @@
+"""The configuration of a side in one short string, for column heads."""
+
+from collections.abc import Iterator
+
+from replication.backends.registry import ATTACH
+from replication.history import OperationKind
+from replication.plan.plan import Plan
+from replication.plan.promised import quorums
+from replication.promises import Election
+from replication.protocol import Backend, Family
+from replication.wording.amounts import setting_duration
+
+_NOTABLE_LEVELS = ("local", "lease")
+
+
+def configuration(plan: Plan, family: Family, backend: Backend) -> str:
+    """Return the settings that decide the result: "N=3 R=2 W=2, strict, siblings".
+
+    Quorums and the read level are those of the workload's requests. A backend adds phrases of its
+    own through ``Backend.summary``.
+    """
+    return ", ".join(_phrases(plan, family, backend))
+
+
+def _phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
+    choice = plan.backends[family]
+    promises = backend.promises(choice.settings, len(plan.nodes))
+    if promises.n:
+        reads, writes = quorums(plan, family, promises)
+        yield f"N={promises.n} R={reads} W={writes}"
+    # An attached cluster runs with its own settings, which the plan does not know.
+    if not choice.name.startswith(ATTACH):
+        yield from backend.summary(choice.settings, len(plan.nodes))
+        if promises.election is not None and promises.election.rounds:
+            yield f"election timeout {_timeout_range(promises.election)}"
+    level = plan.consistency(family, OperationKind.GET) or promises.read_level
+    if level in _NOTABLE_LEVELS:
+        yield f"{level} reads"
+
+
+def _timeout_range(election: Election) -> str:
+    """Return "300-600 ms", or "500 ms-1 s" if the units differ."""
+    low, high = map(setting_duration, (election.timeout_min_ns, election.timeout_max_ns))
+    if low == high:
+        return low
+    number, _, unit = low.partition(" ")
+    return f"{number if high.endswith(f' {unit}') else low}-{high}"

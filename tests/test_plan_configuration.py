@@ -1,0 +1,79 @@
+"""Column heads show the settings that decide a result."""
+
+import json
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from replication.analysis.findings import findings_from_json
+from replication.backends.registry import load_backend
+from replication.cli import main
+from replication.plan.configuration import configuration
+from replication.plan.load import load_scenario
+from replication.protocol import Family
+from replication.report.variants import markdown_table
+
+SHORT = ["--set", "run.duration=400ms", "--set", "run.warmup=0s", "--set", "rate=50/s"]
+RAFT, DYNAMO = "election timeout 300-600 ms", "N=3 R=2 W=2, strict, siblings"
+
+
+@pytest.mark.parametrize(
+    ("family", "overrides", "expected"),
+    [
+        ("leader", [], RAFT),
+        ("leader", ["pre_vote=false", "election_timeout_max=1s"],
+         "no pre-vote, election timeout 300 ms-1 s"),
+        ("leader", ["default_read=lease"], f"{RAFT}, lease reads"),
+        ("leader", ["default_read=local", 'consistency.leader={get="linearizable"}'], RAFT),
+        ("leader", ["cluster.leader=like:mongodb"], "election timeout 10-11.5 s, local reads"),
+        ("leader", ["cluster.leader=primary_backup"], "semi-sync (2 of 4), failover after 400 ms"),
+        ("leader", ["cluster.leader=like:mysql"], "async, no fencing, manual failover"),
+        ("leader", ["cluster.leader=multi_leader"], "async, LWW (HLC)"),
+        ("leader", ["cluster.leader=etcd"], "election timeout 1-2 s"),
+        ("leader", ["cluster.leader=postgresql", "copies=0"], "async, failover after 1 s"),
+        ("leader", ["cluster.leader=redis"], "async, fsync everysec, failover after 1.5 s"),
+        ("leaderless", [], DYNAMO),
+        ("leaderless", ["quorum=sloppy", "pw=1"], "N=3 R=2 W=2, sloppy (PR=0 PW=1), siblings"),
+        ("leaderless", ["workload.replicas={get=1}"], "N=3 R=1 W=2, strict, siblings"),
+        ("leaderless", ["cluster.leaderless=like:cassandra", 'consistency.leaderless={put="all"}'],
+         "N=3 R=1 W=3, strict, LWW"),
+        ("leaderless", ["cluster.leaderless=cassandra"], "N=3 R=2 W=2, strict, LWW, periodic sync"),
+    ],
+)  # fmt: skip
+def test_configuration_has_the_effective_settings(
+    family: str, overrides: list[str], expected: str
+) -> None:
+    plan = load_scenario("steady", ["workload.mix={get=0.5, put=0.5}", *overrides]).plan
+    side = Family(family)
+    assert configuration(plan, side, load_backend(plan.backends[side].path)) == expected
+
+
+def simulate(folder: Path, *options: str) -> str:
+    arguments = ["simulate", "steady", *SHORT, "-q", "--workers", "1", "--out", str(folder)]
+    return CliRunner().invoke(main, [*arguments, *options], env={"COLUMNS": "80"}).stdout
+
+
+def test_every_report_shows_it_and_older_findings_render_without(tmp_path: Path) -> None:
+    terminal = simulate(tmp_path)
+    table = terminal.split("\n\n")[1]
+    assert all(text in table for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings"))
+    assert max(map(len, table.splitlines())) <= 80
+    stored = next(tmp_path.glob("*/findings.json"))
+    assert f'<span class="configuration">{DYNAMO}' in stored.with_name("report.html").read_text()
+    record = json.loads(stored.read_text())
+    assert f"| Raft ({RAFT}) |" in markdown_table([findings_from_json(json.dumps(record))])
+    for side in record["sides"].values():
+        del side["configuration"]
+    assert "| Raft | Dynamo |" in markdown_table([findings_from_json(json.dumps(record))])
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("reads", ["1", "1,2"])
+@pytest.mark.parametrize("output", ["text", "md"])
+def test_variants_show_theirs_as_columns_and_as_rows(
+    tmp_path: Path, reads: str, output: str
+) -> None:
+    sweep = ["--side", "leaderless", "--set", "w=1,2,3", "--set", f"r={reads}"]
+    printed = simulate(tmp_path, *sweep, "--format", output)
+    assert all(f"N=3 R=1 W={w}" in printed for w in (1, 2, 3))

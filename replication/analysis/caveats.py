@@ -3,6 +3,7 @@
 from collections.abc import Iterator, Mapping
 
 from replication.analysis.findings import SideFindings, Verdict
+from replication.analysis.loss_headline import counted, unreported_anomalies, unreported_lost_writes
 from replication.analysis.measures import measure
 from replication.wording import amounts
 
@@ -13,8 +14,8 @@ def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
     """Yield what a reader must know although nobody asked."""
     for side in sides.values():
         harm = list(_harm(template, side))
-        if harm:
-            yield f"{side.title} {' and '.join(harm)}."
+        if phrases := [*harm, *unreported_anomalies(template, side)]:
+            yield f"{side.title} {' and '.join(phrases)}."
         broken = [
             each.title
             for each in side.findings.values()
@@ -26,17 +27,9 @@ def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
             yield f"{side.title} acknowledged nothing."
 
 
-# What else a template may call them.
-_LOSSES = ("lost-writes", "vanished-writes", "lost-elements", "deletes-undone")
-
-
 def _harm(template: str, side: SideFindings) -> Iterator[str]:
     """Yield the losses and the stale reads of a side that the template does not speak of."""
-    lost = measure(side, "lost-writes") or 0
-    said = [measure(side, name) or 0 for name in _LOSSES if f"{{{name}" in template]
-    if lost > max(said, default=0):
-        acknowledged = measure(side, "acknowledged-writes") or 0
-        yield f"lost {lost:,.0f} of {counted(acknowledged, 'acknowledged write')}"
+    yield from unreported_lost_writes(template, side)
     if "{write-outage" in template and not side.machine.too_busy:
         yield from _partly_out(side)
     stale = measure(side, "stale-reads") or 0
@@ -50,7 +43,3 @@ def _partly_out(side: SideFindings) -> Iterator[str]:
     load_ns = side.load_end_ns - side.measure_start_ns
     if served < SERVED_MIN and (1 - served) * load_ns > 2 * (measure(side, "write-outage") or 0):
         yield f"acknowledged only {amounts.share(served)} of all writes"
-
-
-def counted(value: float, noun: str) -> str:
-    return f"{value:,.0f} {noun}{'' if value == 1 else 's'}"

@@ -7,8 +7,9 @@ brackets that name it.
 import re
 from collections.abc import Mapping
 
-from replication.analysis.caveats import caveats, counted
+from replication.analysis.caveats import caveats
 from replication.analysis.findings import SideFindings
+from replication.analysis.loss_headline import counted, with_loss_kinds
 from replication.analysis.measures import have_other_disks, measure, written
 from replication.plan.measures import EACH_SIDE, FIELD, LEADER_REGION, SYSTEM, find_measure
 
@@ -27,6 +28,7 @@ def answer(template: str, sides: Mapping[str, SideFindings]) -> str:
     """
     broke = [f"{side.title} broke: {side.problems[0]}." for side in sides.values() if side.problems]
     sides = {name: side for name, side in sides.items() if not side.problems}
+    template = with_loss_kinds(template, sides.values())
     if any(side.machine.too_busy for side in sides.values()):
         timeless = [each for each in _SENTENCES.split(template) if _is_about_data(each)]
         template = " ".join([*timeless, BUSY])

@@ -13,7 +13,7 @@ from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, field
 from typing import Any
 
-from replication.analysis.checks import conflicts, convergence, durability
+from replication.analysis.checks import conflicts, convergence
 from replication.analysis.lineage import (
     Episode,
     accepted_writes,
@@ -24,6 +24,7 @@ from replication.analysis.lineage import (
     left,
     undone_deletes,
 )
+from replication.analysis.losses import lost_updates, lost_writes, lww_discarded
 from replication.analysis.pictures import space_time
 from replication.analysis.records.data import (
     AppearedWrite,
@@ -53,10 +54,7 @@ def ledger(view: View) -> ConflictLedger:
     shown = _appeared(view)
     ends = list(endings(view))
     worst = _conflicting_keys(view, gone, shown)
-    # A blind put may replace one that it has not seen: that is no loss, whoever decides between the
-    # two. A single copy does the same.
-    mourned = [] if conflicts.clock_decides(view) else gone
-    lost = {each.write_id for each in [*mourned, *view.once(durability.lost_writes)]}
+    updates = len(view.once(lost_updates)) if conflicts.is_read_modify_write(view) else None
     return ConflictLedger(
         concurrent_writes=sum(len(each.overlapping) for each in view.once(pairs).values()),
         sibling_sets=len(told.kept),
@@ -65,7 +63,9 @@ def ledger(view: View) -> ConflictLedger:
         resolved=sum(each.resolved_by is not None and not left(view, each) for each in told.kept),
         dropped_by_timestamp=len(told.dropped),
         read_repairs=len(view.told("read_repaired")),
-        lost_count=len(lost),
+        lost_count=len(view.once(lost_writes)),
+        lost_update_count=updates,
+        lww_discarded_count=len(view.once(lww_discarded)),
         vanished=vanished[:TOLD_MAX],
         vanished_count=len(gone) if conflicts.can_vanish(view) else None,
         conflicts=[

@@ -14,9 +14,9 @@ who had seen it replaced it. Which writes can vanish depends on the promises of 
 - With one order per key, a later blind put always replaces what it finds, as the API says. So
   nothing can vanish, and there is nothing to count.
 
-Siblings promise that nothing vanishes. So does one order if every write is a compare-and-set. Where
-a clock decides between blind puts, what vanished is not lost: on a single copy too, either of two
-puts at once replaces the other (``ledger``).
+Siblings promise that nothing vanishes. So does one order if every write is a compare-and-set.
+``analysis.losses`` classifies these writes as lost writes, lost updates or discarded by
+last-write-wins.
 
 A delete counts like a put, unless nothing is left of the key or it was purged: then it has worked.
 It has not if a version that it had read is back. A write that was lost with a leader was not lost
@@ -80,10 +80,10 @@ def can_vanish(view: View) -> bool:
 
 
 def _built_on_reads(view: View) -> bool:
-    return _adds(view) or elements.only_swaps(view)
+    return is_read_modify_write(view) or elements.only_swaps(view)
 
 
-def _adds(view: View) -> bool:
+def is_read_modify_write(view: View) -> bool:
     """Return whether a write contains what its writer had read, and something new."""
     return elements.applies(view) or elements.counts(view)
 
@@ -93,7 +93,7 @@ def clock_decides(view: View) -> bool:
     return not view.history.promises.keeps_siblings and not _built_on_reads(view)
 
 
-def _built_upon(view: View, kept: set[str]) -> set[str]:
+def built_upon(view: View, kept: set[str]) -> set[str]:
     """Return the writes that survive in those that were ``kept``."""
     bases, found, waiting = view.once(replaced), set[str](), [*kept]
     while waiting:
@@ -116,7 +116,7 @@ def vanished(view: View) -> list[Operation]:
         if finals is None:
             continue
         kept = {version.write_id for version in finals}
-        lives_on = _built_upon(view, kept) if _adds(view) else coverers
+        lives_on = built_upon(view, kept) if is_read_modify_write(view) else coverers
         found += [
             each
             for each in operations

@@ -16,6 +16,7 @@ first read; if it was never read, it may have replaced w at any time.
 
 A write is also lost if a node dropped it from its log because a later leader did not have it
 (``dropped``), even if the key was written again: readers in between did not find it.
+``analysis.rollbacks`` proves the same from client operations alone.
 
 **A failed write became visible.** A definite error says that the write never takes effect
 (``replication/errors.py``). If it is read, or an owner has it, the store was wrong.
@@ -37,10 +38,13 @@ from replication.analysis import words
 from replication.analysis.findings import Finding, Verdict, Witness
 from replication.analysis.lineage import Lineage, purged_deletes
 from replication.analysis.models import impossible
+from replication.analysis.rollbacks import rolled_back
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, promises_durability
 from replication.analysis.view import View, ended
 from replication.analysis.words import plural
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
+
+_ROLLED_BACK = " A later leader lacked this write, or an earlier write of the same leader."
 
 
 def dropped_writes(view: View, event: NodeEvent) -> list[Operation]:
@@ -126,6 +130,7 @@ def look(view: View) -> Finding:
 
 
 def lost_writes(view: View) -> list[Operation]:
+    """Return the writes that violate durability, including those outranked by a skewed clock."""
     return [write for write, _ in view.once(_fate).lost]
 
 
@@ -166,6 +171,8 @@ def _fate(view: View) -> _Fate:
                 fate.keys_not_looked_at.append(key)
         elif promises.keeps_siblings and promises.supersedes:
             _note_resurrected(view, fate, acknowledged, finals)
+    known = {write.write_id for write, _ in fate.lost}
+    fate.lost += [(write, None) for write in rolled_back(view, known)]
     return fate
 
 
@@ -263,7 +270,9 @@ def _readers(view: View, key: str, write_id: str | None) -> list[Operation]:
 
 def _witnesses(view: View, fate: _Fate) -> Iterator[Witness]:
     """Yield the first few of each kind."""
-    for write, finals in sorted(fate.lost, key=lambda each: ended(each[0]))[:WITNESSES_MAX]:
+    # The final state is the most direct proof, so those writes are preferred.
+    lost = sorted(fate.lost, key=lambda loss: (loss[1] is None, ended(loss[0])))
+    for write, finals in lost[:WITNESSES_MAX]:
         yield _lost(view, write, finals)
     for write in fate.visible[:WITNESSES_MAX]:
         yield _visible(view, write)
@@ -286,7 +295,7 @@ def _lost(view: View, write: Operation, finals: list[SeenVersion] | None) -> Wit
     text = (
         f"{words.made(view, write)} of {write.key} was "
         f"{words.effect(view, write)} and is lost{_left(view, write, finals)}."
-        f"{last_read}{_truncated(view, write)}"
+        f"{last_read}{_truncated(view, write) or (_ROLLED_BACK if finals is None else '')}"
     )
     shown = [*view.sources(finals or ()), write, *view.final_reads.get(write.key, [])[:1]]
     return words.witness(text, shown, write)

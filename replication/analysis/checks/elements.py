@@ -18,6 +18,7 @@ from dataclasses import dataclass, field
 from itertools import pairwise
 
 from replication.analysis import words
+from replication.analysis.checks import convergence
 from replication.analysis.findings import Finding, Verdict, Witness
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
@@ -279,11 +280,16 @@ def _look_at_counters(view: View) -> Finding:
     ]
     found.sort(key=lambda each: (each[1].invoke_ns, each[1].operation))
     judged = sum(map(len, looks.values()))
+    counts = {"out_of_bounds": len(found)}
+    summary = f"{len(found):,} of {plural(judged, 'read')} out of bounds"
+    if (lost := _lost_increments(view)) is not None:
+        counts["lost"] = lost
+        summary += f", {plural(lost, 'acknowledged increment')} lost" if lost else ""
     return Finding(
         COUNTER.name,
         COUNTER.title,
         Verdict.VIOLATED if found else Verdict.VALID,
-        f"{len(found):,} of {plural(judged, 'read')} out of bounds",
+        summary,
         coverage(view, reads=True, judged=judged),
         [
             _told(
@@ -297,8 +303,37 @@ def _look_at_counters(view: View) -> Finding:
         ],
         len(found),
         _promised(view) and _reads_are_fresh(view),
-        {"out_of_bounds": len(found)},
+        counts,
     )
+
+
+def _lost_increments(view: View) -> int | None:
+    """Return by how much the final counters fall short of the acknowledged increments.
+
+    This is a lower bound, since an unacknowledged increment that took effect hides a lost one.
+    None if no counter has a known final value.
+    """
+    shortfalls = []
+    for key, operations in view.by_key.items():
+        final = _final_count(view, key)
+        if final is not None:
+            increments = (write for write in operations if write.kind.is_write)
+            acknowledged = sum(write.outcome is Outcome.OK for write in increments)
+            shortfalls.append(max(acknowledged - final, 0))
+    return sum(shortfalls) if shortfalls else None
+
+
+def _final_count(view: View, key: str) -> int | None:
+    """Return the greatest value of a counter that is readable at the end; None if unknown."""
+    if view.once(reads_show_writes):
+        versions = view.final_versions(key)
+        if versions is None:
+            return None
+        values = [write.value or "" for write in view.sources(versions)]
+        return max((int(value) for value in values if value.isdecimal()), default=0)
+    if key in view.once(convergence.report).differing_at_end:
+        return None  # another replica may hold increments that the final read missed
+    return max((look.number for look in looks_of(view.final_reads.get(key, ()))), default=None)
 
 
 ELEMENTS = Check(

@@ -89,7 +89,9 @@ class ConflictLedger:
     resolved: int = 0
     dropped_by_timestamp: int = 0
     read_repairs: int = 0
-    lost_count: int | None = None  # acknowledged writes that nothing replaced, and yet are gone
+    lost_count: int | None = None  # acknowledged writes that the store dropped; a lower bound
+    lost_update_count: int | None = None  # None: the workload has no counters, sets or lists
+    lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
     vanished: list[VanishedWrite] = field(default_factory=list)  # the first 100
     vanished_count: int | None = None  # None: a put openly replaces what it finds
     conflicts: list[Conflict] = field(default_factory=list)  # the first 100

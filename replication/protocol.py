@@ -30,7 +30,7 @@ from importlib import import_module
 from itertools import count
 from pathlib import Path
 from random import Random
-from typing import TYPE_CHECKING, Any, ClassVar, Final, Protocol, TypeAlias, TypeVar
+from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeAlias, TypeVar
 
 from google.protobuf.message import Message
 
@@ -280,12 +280,19 @@ class Settings(Protocol):
 SETTINGS_CONFIG: Final[dict[str, Any]] = {}  # settings of the first release named it
 
 
-def setting(default: _T, meaning: str, example: object = None) -> _T:
+def setting(
+    default: _T,
+    meaning: str,
+    example: object = None,
+    *,
+    unit: Literal["fraction", "percentile"] | None = None,
+) -> _T:
     """Return a field of ``Settings`` with its meaning, which ``replication settings`` shows.
 
-    A field that is None by default needs an example, written as in a scenario file.
+    A field that is None by default needs an example, written as in a scenario file. A field with a
+    ``unit`` also accepts a percentage: "10%" is the fraction 0.1 or the percentile 10.
     """
-    return field(default=default, metadata={"meaning": meaning, "example": example})
+    return field(default=default, metadata={"meaning": meaning, "example": example, "unit": unit})
 
 
 @dataclass(frozen=True, slots=True)

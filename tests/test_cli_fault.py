@@ -46,6 +46,20 @@ def test_a_failover_is_shown_by_hand_and_the_old_leader_comes_back(tmp_path: Pat
         assert not shell.output("fault kill follower").startswith(f"{second} ")
 
 
+@pytest.mark.long
+def test_a_stopped_leader_stays_down_until_it_is_started(tmp_path: Path) -> None:
+    with cluster(tmp_path, "raft") as shell:
+        first = served_by(shell.output("kv put color blue"))
+        stopped = shell.output("fault stop leader")
+        assert stopped.startswith(f"{first} (pid ")
+        assert stopped.endswith("has shut down: SIGTERM")
+        assert served_by(shell.output("kv put color green --timeout 5")) != first
+        assert shell(f"fault stop {first}").stderr.strip() == f"{first} does not run"
+        assert shell.output("fault start").endswith("runs again")
+        shell.output(f"fault pause {first}")
+        assert shell.output(f"fault stop {first}").endswith("has shut down: SIGTERM")
+
+
 def test_a_leader_that_is_cut_off_or_asleep_is_replaced_and_heals(tmp_path: Path) -> None:
     with cluster(tmp_path, "raft") as shell:
         first = served_by(shell.output("kv put color blue"))

@@ -65,8 +65,8 @@ def test_a_database_takes_crashes_partitions_and_pauses(name: str) -> None:
 @pytest.mark.parametrize(
     ("name", "fault", "why"),
     [
-        ("clock-skew-lww", "clock", "expected kill, restart, pause, stutter, wipe, partition"),
-        ("add-and-remove-node", "join", "expected kill, restart, pause, stutter, wipe, partition"),
+        ("clock-skew-lww", "clock", "expected kill, stop, restart, pause, stutter, wipe"),
+        ("add-and-remove-node", "join", "expected kill, stop, restart, pause, stutter, wipe"),
         ("flaky-network", "loss", "its links lose everything or nothing"),
     ],
 )

@@ -35,7 +35,7 @@ FAULTS = [
     ),
     (
         FAULT.replace("kill", "restart") + 'for = "1s"',
-        '.for: a restarted node comes back at once; to keep it down write kind = "kill"',
+        '.for: a restarted node comes back at once; to keep it down write kind = "stop"',
     ),
     (FAULT.replace('target = "n1"\n', ""), f".target: missing, expected n1 to n5, {TARGETS}"),
     (FAULT.replace("n1", "n9"), '.target: "n9" names no node'),

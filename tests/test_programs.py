@@ -142,6 +142,15 @@ def test_a_right_program_is_right(write: Write, node: Callable[[], str]) -> None
         assert side.findings[name].coverage.judged, name
 
 
+@pytest.mark.long
+def test_a_program_is_preloaded_and_stopped(write: Write) -> None:
+    side = run(write(quorum_node()), {**KILL, "kind": "stop"}, preload=True, mix={"get": 1})
+    assert side.problems == []
+    assert side.faults[0].effective
+    counts = side.findings["durability"].counts
+    assert (counts["acknowledged"], counts["lost"]) == (2, 0)
+
+
 def test_a_wrong_program_is_found_wrong(write: Write) -> None:
     text = quorum_node()
     for right, wrong in (("for node in nodes", "for node in [me]"), ("len(nodes) / 2", "0")):

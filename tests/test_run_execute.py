@@ -84,7 +84,7 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
     assert leader.delays == leaderless.delays == {}, "quorums overlap: there is nothing to predict"
     assert read_history(tmp_path / "leaderless") == leaderless
     stages = [each.stage for each in told if each.family is Family.LEADER]
-    assert list(dict.fromkeys(stages)) == list(Stage)
+    assert list(dict.fromkeys(stages)) == [stage for stage in Stage if stage != Stage.PRELOADING]
 
 
 @pytest.mark.long

@@ -51,7 +51,9 @@ class RaftSettings:
     default_read: DefaultRead = setting(
         DefaultRead.LINEARIZABLE, "default level of a read: linearizable, lease, local"
     )
-    clock_drift_max: float = setting(0.1, "leases: how much faster one clock may run than another")
+    clock_drift_max: float = setting(
+        0.1, "leases: how much faster one clock may run than another", unit="fraction"
+    )
     follower_reads: bool = setting(False, "followers answer linearizable reads themselves")
     priority: str = setting("", 'preferred leaders, best first: "n1, n2"')
     append_entries_max: int = setting(1024, "entries in one message to a follower")

@@ -154,7 +154,7 @@ class DynamoSettings:
         None, "digest: time after which one more replica is asked", "20ms"
     )
     hedge_percentile: float | None = setting(
-        None, "digest: the same, as a percentile of recent reads", 95.0
+        None, "digest: the same, as a percentile of recent reads", 95.0, unit="percentile"
     )
     heartbeat_ns: int = setting(100 * MILLISECOND_NS, "how often a node sends a heartbeat")
     suspect_after_ns: int = setting(

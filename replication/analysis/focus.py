@@ -180,6 +180,7 @@ def _served(history: History, about: str, plain: Focus) -> list[Focus]:
     """Return the first requests that were not served, or the one that took longest."""
     kinds = [True] if "write" in about else [False] if "read" in about else [True, False]
     load = [each for each in history.operations if each.phase is not Phase.FINAL]
+    load = [operation for operation in load if not operation.is_preload]
     asked = [each for each in load if each.kind.is_write in kinds] or load
     unserved = [each for each in asked if each.outcome is not Outcome.OK]
     if any("no leader is known" in (each.message or "") for each in unserved):

@@ -201,7 +201,7 @@ class View:
 
     @cached_property
     def columns(self) -> Columns:
-        loaded = [each for each in self.operations if each.phase is not Phase.FINAL]
+        loaded = [op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload]
         clients: dict[str, int] = {}
         for each in loaded:
             clients.setdefault(each.client, len(clients))

@@ -117,6 +117,8 @@ def fault_on(view: View, node: str, window: Window) -> str | None:
         match fault.kind:
             case "kill":
                 return f"{node} was killed at {start} and started again by {end}"
+            case "stop":
+                return f"{node} was shut down at {start} and started again by {end}"
             case "restart":
                 return f"{node} was restarted at {start}"
             case "pause":

@@ -34,6 +34,14 @@ _OF_NODES = {
     n1 (pid 4711) is gone: SIGKILL
     n2 (pid 4713) is gone: SIGKILL
     """,
+    "stop": """Shut nodes down gracefully; they stay down until `start` or `heal`.
+
+    A leader first transfers its leadership, if the system supports that.
+
+    \b
+    $ replication fault stop leader
+    n3 (pid 4715) has shut down: SIGTERM
+    """,
     "pause": """Pause nodes with SIGSTOP.
 
     They do not notice it when they continue.

@@ -26,7 +26,8 @@ count as measurements.
 """
 
 from bisect import bisect_right
-from collections.abc import Sequence
+from collections import ChainMap
+from collections.abc import Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
@@ -216,7 +217,7 @@ class Session:
         self._timeout_ns = operation_timeout_ns
         self._silence_ns_min = SILENCE_NS_MIN + ROUND_TRIPS * client.round_trip_ns
         self._took_ns = 0  # duration of the last successful operation, from its last attempt
-        self._carried: dict[str, Carried] = {}
+        self._carried: MutableMapping[str, Carried] = {}
         self._known: dict[str, Known] = {}  # by key: as last read or written
         self._suspicions = Suspicions()
         self._leads = Leads()
@@ -245,6 +246,15 @@ class Session:
     def busy(self) -> bool:
         """Whether an operation is in progress."""
         return self._operation is not None
+
+    @property
+    def contexts(self) -> Mapping[str, Carried]:
+        """The causal context that the next write of each key would have."""
+        return self._carried
+
+    def inherit(self, contexts: dict[str, Carried]) -> None:
+        """Use ``contexts`` for keys that this client has not read or written; never change it."""
+        self._carried = ChainMap(self._carried, contexts)
 
     def carry(self, key: str, context: bytes) -> None:
         """Base the next write of ``key`` on a context from another read."""

@@ -299,6 +299,12 @@ def kill(state: Detached, nodes: list[NodeId]) -> list[str]:
     return _signal(state, nodes, signal.SIGKILL, "XZ", "is gone")
 
 
+def stop(state: Detached, nodes: list[NodeId]) -> list[str]:
+    """Shut nodes down with SIGTERM; return a line of evidence for each."""
+    resume(state, nodes)  # a paused process does not handle the signal
+    return _signal(state, nodes, signal.SIGTERM, "XZ", "has shut down", DOWN_TIMEOUT_S)
+
+
 def pause(state: Detached, nodes: list[NodeId]) -> list[str]:
     """Stop nodes in their tracks with SIGSTOP; their connections stay open."""
     return _signal(state, nodes, signal.SIGSTOP, "T", "stands still")
@@ -309,7 +315,12 @@ def resume(state: Detached, nodes: list[NodeId]) -> list[str]:
 
 
 def _signal(
-    state: Detached, nodes: list[NodeId], number: signal.Signals, wanted: str, words: str
+    state: Detached,
+    nodes: list[NodeId],
+    number: signal.Signals,
+    wanted: str,
+    words: str,
+    timeout_s: float = CHANGE_TIMEOUT_S,
 ) -> list[str]:
     pids = {node: process_of(state, node) for node in nodes}
     down = [f"{node} does not run" for node, pid in pids.items() if pid is None]
@@ -318,7 +329,7 @@ def _signal(
     for pid in pids.values():
         assert pid is not None, "checked above"
         os.kill(pid, number)
-    deadline = time.monotonic() + CHANGE_TIMEOUT_S
+    deadline = time.monotonic() + timeout_s
     while any(process_state(pid) not in wanted for pid in pids.values() if pid is not None):
         if time.monotonic() > deadline:
             raise NodeFailed("", f"not all of {', '.join(nodes)} took {number.name}")

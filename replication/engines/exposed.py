@@ -209,6 +209,10 @@ class Exposed:
         self._doors.arm(Trap(asked.at.encode().upper(), name, spring))
         return []
 
+    async def _shut_down(self, asked: Asked) -> object:
+        nodes = self._resolve(asked.nodes)
+        return await self._strike(nodes, self._system.terminate, "was shut down")
+
     async def _pause(self, asked: Asked) -> object:
         nodes = self._resolve(asked.nodes)
         return await self._strike(nodes, self._system.pause, "was paused")
@@ -356,6 +360,7 @@ class Exposed:
 
     _COMMANDS: ClassVar[dict[str, Callable[["Exposed", Asked], Awaitable[object]]]] = {
         "kill": _kill,
+        "stop": _shut_down,
         "pause": _pause,
         "resume": _resume,
         "cut": _cut_off,

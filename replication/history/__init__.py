@@ -8,6 +8,7 @@ steps    of a simulated run, recorded on demand: which message led to which
 
 from replication.history.record import (
     CPU_SHARE_MAX,
+    PRELOAD_CLIENT_PREFIX,
     SEND_LAG_NS_P99_MAX,
     WAITED_SHARE_MAX,
     ContentsSample,
@@ -27,6 +28,7 @@ from replication.history.record import (
 
 __all__ = [
     "CPU_SHARE_MAX",
+    "PRELOAD_CLIENT_PREFIX",
     "SEND_LAG_NS_P99_MAX",
     "WAITED_SHARE_MAX",
     "ContentsSample",

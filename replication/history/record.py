@@ -33,6 +33,9 @@ class Outcome(StrEnum):
     UNKNOWN = "unknown"  # it may have taken effect, or may yet
 
 
+PRELOAD_CLIENT_PREFIX = "preload-"  # of the clients that write the initial data
+
+
 class Phase(StrEnum):
     """Which part of the run an operation belongs to."""
 
@@ -86,6 +89,11 @@ class Operation:
     redirects: int = 0  # attempts that ended in NotLeader
     repeats: int = 0  # writes: attempts after one that may have taken effect
     turned_ns: int | None = None  # when the last attempt was sent, if it was not the first
+
+    @property
+    def is_preload(self) -> bool:
+        """Whether it belongs to the initial data load, which precedes ``load_start_ns``."""
+        return self.phase is Phase.WARMUP and self.client.startswith(PRELOAD_CLIENT_PREFIX)
 
     @property
     def live(self) -> list[SeenVersion]:

@@ -29,6 +29,7 @@ _DOT = re.compile(r" \(n\d+#\w+:\d+\)")  # a version's place in its history
 _KEY = re.compile(r"\bk(\d{4})\b")
 HAPPENED = {"kill": "{} died", "pause": "{} is paused", "clock": "the clock of {} is wrong"}
 HAPPENED |= {
+    "stop": "{} was shut down",
     "loss": "messages of {} get lost",
     "delay": "messages of {} are late",
     "jitter": "messages of {} are late",

@@ -40,7 +40,7 @@ OPERATIONS_PER_S = 8.0
 LATE_NS = 500 * MILLISECOND_NS  # of a message that is delayed by hand
 CLOCK_OFFSET_NS = -2_000_000_000
 LOG = "log"  # what nodes show in such a lesson
-OFF = (FaultKind.KILL, FaultKind.PAUSE, FaultKind.WIPE)
+OFF = (FaultKind.KILL, FaultKind.STOP, FaultKind.PAUSE, FaultKind.WIPE)
 CLIENT_DELAY = Exponential(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = Exponential(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
 
@@ -198,7 +198,7 @@ def staged(plan: Plan) -> Plan:
     """
     timing = replace(plan.timing, warmup_ns=0, duration_ns=HOURS_NS)
     network = replace(plan.room.network, within=NODE_DELAY, clients=CLIENT_DELAY, count_bytes=False)
-    plan = replace(plan, timing=timing, room=replace(plan.room, network=network))
+    plan = replace(plan, timing=timing, room=replace(plan.room, network=network), preload=False)
     if isinstance(plan.workload, ExplicitWorkload):
         return plan
     clients = tuple(

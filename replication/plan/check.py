@@ -9,6 +9,7 @@ from math import isclose
 from typing import TypeAlias
 
 from replication.history import OperationKind
+from replication.plan import preload
 from replication.plan.measures import (
     answer_problems,
     find_measure,
@@ -21,10 +22,13 @@ from replication.plan.parts import (
     YCSB,
     clients_of,
     key_choice,
+    keys_of,
     nodes_of,
     updates_applied,
+    value_bytes_of,
 )
-from replication.plan.problems import Problems, hint_at, one_of, unknown_key
+from replication.plan.problems import Problems, one_of, unknown_key
+from replication.plan.region_names import closest_region
 from replication.plan.regions import region_called, regions, round_trips, unknown_pairs
 from replication.plan.schema import (
     Document,
@@ -75,13 +79,13 @@ def check_room(document: Document, problems: Problems) -> None:
     """Check where the nodes are."""
     cluster = document.cluster
     for one, other in unknown_pairs(cluster.regions, round_trips(cluster.round_trips)):
-        strange = other if one in regions() else one
-        meant = region_called(strange)
-        hint = hint_at(strange, regions()) if meant is None else f'; {strange} is "{meant}"'
+        unknown = other if region_called(one) else one
+        meant = closest_region(unknown, regions())
+        hint = f'; did you mean "{meant}"?' if meant else ""
         words = (
             f"there is none between {one} and {other}; expected for example "
             f'{{ {one} = {{ {other} = "80ms" }} }}, or a region that is known'
-            f"{hint}: {', '.join(regions())}"
+            f" ({', '.join(regions())}){hint}"
         )
         problems.add(("cluster", "round_trips"), words)
 
@@ -93,6 +97,8 @@ def check_workload(document: Document, problems: Problems, backends: Backends) -
         _explicit(document, here)
     else:
         _register(document, here)
+    if workload.preload:
+        _preload(document, here)
     if not workload.placement:
         here.add("placement", "empty, expected at least one node")
     elif not isinstance(workload.placement, str) and problems.sound(("cluster", "nodes")):
@@ -164,6 +170,19 @@ def _size(document: Document, here: Problems) -> None:
     if written > VALUES_BYTES_MAX:
         words = f"{written / 1e9:,.1f} GB of values in all, expected at most 1 GB"
         here.add("value_bytes", words)
+
+
+def _preload(document: Document, here: Problems) -> None:
+    """Refuse more initial data than can be written and checked in reasonable time."""
+    keys = len(keys_of(document))
+    size = keys * value_bytes_of(document)
+    if keys > preload.KEYS_MAX:
+        limit = f"the limit is {preload.KEYS_MAX:,}; lower workload.keys.count"
+        here.add("preload", f"{keys:,} keys are too many to preload, {limit}")
+    elif size > preload.BYTES_MAX:
+        limit = f"the limit is {preload.BYTES_MAX / 1e6:g} MB"
+        advice = "lower workload.keys.count or workload.value_bytes"
+        here.add("preload", f"{size / 1e6:,.1f} MB are too much to preload, {limit}; {advice}")
 
 
 def _mix(workload: WorkloadSection, here: Problems) -> None:

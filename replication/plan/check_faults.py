@@ -1,7 +1,8 @@
 """What is wrong with the faults of a scenario, and with their targets."""
 
-from collections.abc import Iterator
+from collections.abc import Iterator, Sequence
 
+from replication.plan.fault_kinds import CLIENT_LINK_FAULTS
 from replication.plan.faults import EXPRESSIONS, Role, Target, parse_target
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from replication.plan.parts import (
@@ -15,6 +16,8 @@ from replication.plan.parts import (
     target_text,
 )
 from replication.plan.problems import Problems, hint_at, one_of
+from replication.plan.region_names import closest_region
+from replication.plan.regions import expand_regions, is_region, places, region_called
 from replication.plan.schema import (
     Document,
     FaultTable,
@@ -29,8 +32,6 @@ _MAY_HAVE_TARGET = (*_NEED_TARGET, PartitionShape.MINORITY_WITH_LEADER, Partitio
 # Those with a single node as target.
 _ONE_NODE = (PartitionShape.MINORITY_WITH_LEADER, PartitionShape.BRIDGE)
 _OF_THREE_NODES = (*_ONE_NODE, PartitionShape.MAJORITIES_RING)
-# Clients have connections, on which messages keep their order and arrive once.
-_OF_CLIENTS = (FaultKind.DELAY, FaultKind.JITTER, FaultKind.LOSS)
 
 
 def _check_targets(document: Document, problems: Problems) -> None:
@@ -61,8 +62,9 @@ def _check_targets(document: Document, problems: Problems) -> None:
             _check_target(text, target, fault, document, place)
             if target.role is Role.NAMED and place.sound() and problems.sound(("cluster", "nodes")):
                 _check_presence(target, members, away, document, place)
+                _check_regions(target, fault, sorted(members - away), document, place)
             if kind in (FaultKind.LEAVE, FaultKind.REPLACE) and target.role is Role.NAMED:
-                away.update(target.arguments)
+                away.update(expand_regions(target.arguments, _placement(document), sorted(members)))
         if comes and spare is not None:
             members.add(spare)
 
@@ -113,8 +115,8 @@ def _check_target(
             words = f"no key of the workload, expected {keys[0]} to {keys[-1]}"
             here.add((), f'"{target.key}" is {words}')
     clients = [name for name in target.arguments if name in clients_of(document)]
-    if target.role is Role.NAMED and clients and kind not in _OF_CLIENTS:
-        words = f"is a client, which belongs to kind = {one_of(_OF_CLIENTS)}"
+    if target.role is Role.NAMED and clients and kind not in CLIENT_LINK_FAULTS:
+        words = f"is a client, which belongs to kind = {one_of(CLIENT_LINK_FAULTS)}"
         here.add((), f'"{clients[0]}" {words}')
 
 
@@ -128,12 +130,61 @@ def _check_presence(
             here.add((), f"{name} has left the cluster by then")
         elif name in spares and name not in members:
             here.add((), f"{name} is a spare node that has not joined by then")
-        elif name not in members and name not in clients:
+        elif name in members or name in clients or name in document.cluster.regions:
+            continue
+        elif document.cluster.regions:
+            here.add((), _unknown_name(name, (*nodes, *EXPRESSIONS), document))
+        elif region_called(name):
+            here.add((), f'"{name}" is a region, but cluster.regions is not set')
+        else:
             expected = f", expected {_range(nodes)}, {', '.join(EXPRESSIONS)}"
             hint = hint_at(name, (*nodes, *EXPRESSIONS)) or expected
             here.add((), f'"{name}" names no node{hint}')
     if len(set(target.arguments)) < len(target.arguments):
         here.add((), "a name stands there twice")
+
+
+def _placement(document: Document) -> dict[str, str]:
+    return places(document.cluster.regions, (*nodes_of(document), *spares_of(document)), {})
+
+
+def _unknown_name(name: str, others: Sequence[str], document: Document) -> str:
+    """Return the error for a name that is neither a region of the cluster nor among ``others``."""
+    regions = list(dict.fromkeys(document.cluster.regions))
+    if region_called(name):
+        return f'"{name}" is not in cluster.regions, expected {one_of(regions)}'
+    meant = closest_region(name, regions)
+    hint = f'; did you mean "{meant}"?' if meant else hint_at(name, others)
+    expected = f", expected {_range(nodes_of(document))}, {one_of(regions)}"
+    return f'"{name}" is not a node or region{hint or expected}'
+
+
+def _check_regions(
+    target: Target, fault: FaultTable, members: Sequence[str], document: Document, here: Problems
+) -> None:
+    """Report regions that have too few or too many of the ``members`` for the fault."""
+    placement, shape = _placement(document), shape_of(fault)
+    members = [node for node in placement if node in members]
+    regions = [
+        name
+        for name in target.arguments
+        if name in document.cluster.regions and name not in placement
+    ]
+    for region in regions:
+        nodes = [node for node in members if placement[node] == region]
+        single = fault.kind in (FaultKind.LEAVE, FaultKind.REPLACE) or shape in _ONE_NODE
+        if not nodes:
+            here.add((), f'no node is in "{region}" at that time')
+        elif single and len(nodes) > 1:
+            what = f'shape = "{shape}"' if shape in _ONE_NODE else f"kind = {fault.kind}"
+            here.add((), f'"{region}" has {len(nodes)} nodes, expected {one_of(nodes)} for {what}')
+    if not regions or not here.sound() or fault.kind is None or not fault.kind.is_of_links:
+        return
+    if fault.kind is FaultKind.PARTITION:
+        if set(members) <= set(expand_regions(target.arguments, placement, members)):
+            here.add((), "it includes every node, expected at least one on the other side")
+    elif len({placement[node] for node in members}) == 1:
+        here.add((), f'all nodes are in "{regions[0]}", so it has no links to other regions')
 
 
 def _range(nodes: tuple[str, ...]) -> str:
@@ -203,7 +254,7 @@ def _check_keys(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
         owners = [each for each in FaultKind if key in _keys_of(each)]
         words = f"belongs to kind = {one_of(owners)}, not to {kind}"
         if kind is FaultKind.RESTART and key in _END:
-            words = 'a restarted node comes back at once; to keep it down write kind = "kill"'
+            words = 'a restarted node comes back at once; to keep it down write kind = "stop"'
         here.add(key, words)
 
 
@@ -257,17 +308,26 @@ def _check_sides(sides: list[list[str]] | None, document: Document, here: Proble
         here.add((), 'missing, expected two lists such as [["n1", "n2"], ["n3"]]')
         return
     nodes, clients = nodes_of(document), clients_of(document)
+    regions, placement = document.cluster.regions, _placement(document)
     seen: dict[str, int] = {}
     for index, side in enumerate(sides):
         if not side:
             here.add(index, "empty, expected at least one node or client")
         for name in side:
+            if name in regions and name not in placement and not is_region(name, placement):
+                here.add(index, f'no node is in "{name}"')
+        for name in (node for entry in side for node in expand_regions([entry], placement, nodes)):
             if name in seen:
                 where = "twice on one side" if seen[name] == index else "on two sides"
-                here.add((), f'"{name}" is {where}')
+                also = f' (it is in "{placement[name]}")' if name in placement else ""
+                here.add((), f'"{name}" is {where}{also}')
             seen[name] = index
-            unknown = name not in nodes and name not in clients
-            if unknown and here.top.sound(("cluster", "nodes"), ("workload", "clients")):
+            unknown = name not in nodes and name not in clients and name not in regions
+            if not unknown or not here.top.sound(("cluster", "nodes"), ("workload", "clients")):
+                continue
+            if regions and name not in placement:
+                here.add(index, _unknown_name(name, nodes, document))
+            else:
                 known = f"a node (n1 to {nodes[-1]}) nor a client (c1 to {clients[-1]})"
                 here.add(index, f'"{name}" is neither {known}')
     # All that are not listed form one more side.

@@ -1,11 +1,20 @@
 """A plan in words: what exactly a run will do."""
 
 from collections import Counter
+from collections.abc import Mapping
 from dataclasses import fields
 from itertools import combinations
 
 from replication.history import OperationKind
-from replication.plan.faults import ALL, Role, deed_words, effect_words, link_ends, parse_target
+from replication.plan.faults import (
+    ALL,
+    Role,
+    deed_words,
+    effect_words,
+    link_ends,
+    parse_target,
+    region_links_text,
+)
 from replication.plan.measures import measure_words, unit_ns
 from replication.plan.model import (
     BackendChoice,
@@ -18,7 +27,7 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.plan import Plan
-from replication.plan.regions import places
+from replication.plan.regions import expand_regions, is_region, places
 from replication.plan.units import duration_text, shown
 from replication.plan.workload import (
     ClosedArrival,
@@ -40,9 +49,10 @@ def describe(plan: Plan) -> list[str]:
         _regions(plan),
         *(f"{each.capitalize()} side: {_backend(plan.backends[each])}." for each in plan.families),
         _clients(plan),
+        _preload(plan),
         *_workload(plan),
         *(_levels(plan, each) for each in plan.families),
-        *map(_fault, plan.faults),
+        *(_fault(fault, plan.placement) for fault in plan.faults),
         *_warnings(plan),
         plan.remark,
         f"At {duration_text(plan.timing.duration_ns)} the load ends: everything is healed, the "
@@ -107,6 +117,13 @@ def _clients(plan: Plan) -> str:
     places = ", ".join(f"{beside[node]} beside {node}" for node in plan.nodes if beside[node])
     route = _ROUTES[plan.clients[0].route]
     return f"{_count(len(plan.clients), 'client')}: {places}. They {route}."
+
+
+def _preload(plan: Plan) -> str:
+    if not plan.preload:
+        return ""
+    keys = _count(len(plan.keys()), "key")
+    return f"The load starts after a preload of {keys}, which is checked but not measured."
 
 
 def _workload(plan: Plan) -> list[str]:
@@ -202,16 +219,22 @@ _CUTS = {
 }
 
 
-def _fault(fault: PlannedFault) -> str:
-    return f"At {duration_text(fault.at_ns)}: {_act(fault)}.{_other_side(fault)}"
+def _fault(fault: PlannedFault, placement: Mapping[str, str]) -> str:
+    return f"At {duration_text(fault.at_ns)}: {_act(fault, placement)}.{_other_side(fault)}"
 
 
-def _act(fault: PlannedFault) -> str:
+def _act(fault: PlannedFault, placement: Mapping[str, str]) -> str:
     end = "when the load ends" if fault.until_ns is None else f"at {duration_text(fault.until_ns)}"
     text = next(iter(fault.targets.values()))  # the other side's, if it differs, is told later
     of_leader = parse_target(text).key is not None and Family.LEADER in fault.targets
     whom, it = "the leader" if of_leader else _target(text), "them" if _is_plural(text) else "it"
     everybody = text == ALL
+    names = parse_target(text).arguments if parse_target(text).role is Role.NAMED else ()
+    regions = [name for name in names if is_region(name, placement)]
+    endpoints = [name for name in names if name not in regions]
+    if regions:
+        nodes = "a node" if fault.kind.is_command else "the nodes"
+        whom, it = " and ".join([f"{nodes} in {', '.join(regions)}", *endpoints]), "them"
     if fault.kind is FaultKind.PARTITION:
         assert fault.shape is not None, "a partition has one"
         way = fault.direction if fault.shape is PartitionShape.ONE_WAY else fault.shape
@@ -221,6 +244,7 @@ def _act(fault: PlannedFault) -> str:
     if fault.kind.is_of_links:
         links = f"every link of {whom} to {link_ends(parse_target(text).arguments)}"
         links = "every link between nodes" if everybody else links
+        links = region_links_text(regions, endpoints) if regions else links
         return f"{effect_words(fault)} on {links}; stop that {end}"
     deed = deed_words(fault, "" if fault.kind is FaultKind.TRANSFER and everybody else whom)
     words = fault.kind.form.course
@@ -272,7 +296,8 @@ def _warnings(plan: Plan) -> list[str]:
         if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
             continue
         target = parse_target(fault.targets[Family.LEADER])
-        count = len(target.arguments) or sizes.get(target.role, 1)
+        count = len(expand_regions(target.arguments, plan.placement, plan.nodes))
+        count = count or sizes.get(target.role, 1)
         if 2 * count > len(plan.nodes):
             warnings.append(
                 f"Careful: fault {fault.number} wipes {count} of {len(plan.nodes)} nodes. No "

@@ -5,6 +5,7 @@ from typing import Any
 
 from replication.plan.check import Backends
 from replication.plan.measures import (
+    is_fraction,
     measure_path,
     unit_ns,
 )
@@ -18,7 +19,7 @@ from replication.plan.schema import (
     WhenTable,
 )
 from replication.plan.settings import read_settings, setting_names
-from replication.plan.units import NANOSECONDS, duration_ns
+from replication.plan.units import NANOSECONDS, duration_ns, percentage
 from replication.protocol import Family
 
 _BOUNDS = ("below", "above", "equals")
@@ -72,10 +73,15 @@ def read_expectations(
 
 
 def _bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
-    """Yield the bounds as numbers; a duration is converted to the unit of the measure."""
+    """Yield the bounds as numbers; durations and percentages get the unit of the measure."""
     for name in _BOUNDS:
         value: Bound | None = getattr(table, name)
-        if isinstance(value, str):
+        if isinstance(value, str) and is_fraction(table.measure or ""):
+            try:
+                yield name, percentage(value)
+            except ValueError as error:
+                here.add(name, str(error))
+        elif isinstance(value, str):
             unit = unit_ns(table.measure or "")
             if not unit:
                 here.add(name, f'"{value}" is text, expected a number')

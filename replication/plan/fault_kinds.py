@@ -11,6 +11,7 @@ from typing import Final
 
 class FaultKind(StrEnum):
     KILL = "kill"
+    STOP = "stop"
     RESTART = "restart"
     PAUSE = "pause"
     STUTTER = "stutter"
@@ -50,6 +51,10 @@ class FaultKind(StrEnum):
         return self is FaultKind.RESTART or self.is_command
 
 
+# Link faults that also apply to clients, whose connections deliver messages once and in order.
+CLIENT_LINK_FAULTS: Final = (FaultKind.DELAY, FaultKind.JITTER, FaultKind.LOSS)
+
+
 class Strikes(Enum):
     """What a fault is done to."""
 
@@ -78,6 +83,12 @@ FORMS: Final[Mapping[FaultKind, Form]] = {
         course="kill {whom} (SIGKILL); start {it} again {end}",
         on_databases=True,
         commands=("kill", "start"),
+    ),
+    FaultKind.STOP: Form(
+        "SIGTERM, a graceful shutdown; the node starts again at the end of the fault",
+        course="stop {whom} cleanly (SIGTERM); start {it} again {end}",
+        on_databases=True,
+        commands=("stop", "start"),
     ),
     FaultKind.RESTART: Form(
         "SIGTERM, and started again at once",

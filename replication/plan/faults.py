@@ -5,7 +5,7 @@ looks like then. The side that runs second gets the same nodes as the first, unl
 a target for each side.
 """
 
-from collections.abc import Iterable, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass
 from enum import StrEnum
 from itertools import combinations, permutations, product
@@ -13,6 +13,7 @@ from random import Random
 from typing import TypeAlias
 
 from replication.node.gate import FIELDS
+from replication.plan.fault_kinds import CLIENT_LINK_FAULTS
 from replication.plan.model import (
     ClockFault,
     ClusterView,
@@ -26,6 +27,7 @@ from replication.plan.model import (
     ResolvedFault,
 )
 from replication.plan.plan import Plan
+from replication.plan.regions import expand_regions, is_region
 from replication.plan.units import bandwidth_text, duration_text
 from replication.protocol import Family, NodeId
 
@@ -43,12 +45,14 @@ def isolated(
     roles: Mapping[NodeId, str],
     view: ClusterView,
     direction: Direction | None = None,
+    clients: Sequence[str] = (),
 ) -> Partition:
     """Cut ``nodes`` off from all others, in both directions or in one.
 
-    ``roles`` has the names of some of them for sentences, such as "the leader".
+    ``roles`` has the names of some of them for sentences, such as "the leader". ``clients`` are
+    isolated with them even if their home node has left the cluster.
     """
-    sides = _sides((tuple(nodes),), view)
+    sides = _sides(((*nodes, *clients),), view)
     if direction is None or len(sides) < 2:
         return tuple(nodes), sides, _between(sides, view), _cut_words(sides, view, roles)
     target, _ = sides
@@ -64,7 +68,10 @@ def isolated(
 
 def listed_sides(listed: Sequence[Side], view: ClusterView) -> Partition:
     """Cut the listed sides off from each other; all other nodes form one more side."""
-    sides = _sides(listed, view)
+    named = {name for side in listed for name in side}
+    # A client that is listed by name stays on that side, whatever its region.
+    members = (*view.nodes, *(client for client in view.clients if client not in named))
+    sides = _sides([expand_regions(side, view.regions, members) for side in listed], view)
     return _without_majority(sides, view), sides, _between(sides, view), _cut_words(sides, view, {})
 
 
@@ -170,7 +177,7 @@ def listing(names: Sequence[str]) -> str:
 
 
 class Role(StrEnum):
-    """What a target expression names: nodes by their names, or one of these words."""
+    """What a target expression names: nodes or regions by their names, or one of these words."""
 
     NAMED = ""
     LEADER = "leader"
@@ -287,6 +294,8 @@ def _targets(
     """Return the target nodes (for link faults also clients), and their name in a sentence."""
     target = parse_target(fault.targets[view.family])
     match target.role:
+        case Role.NAMED if _regions_in(target, view):
+            return _region_targets(fault, target, view)
         case Role.NAMED:
             return target.arguments, listing(target.arguments)
         case Role.ALL:
@@ -308,6 +317,27 @@ def _targets(
         case Role.LEADER:
             node, words = _leader(view, rng)
     return (node,), words
+
+
+def _regions_in(target: Target, view: ClusterView) -> list[str]:
+    names = target.arguments if target.role is Role.NAMED else ()
+    return [name for name in names if is_region(name, view.regions)]
+
+
+def _region_targets(
+    fault: PlannedFault, target: Target, view: ClusterView
+) -> tuple[tuple[NodeId, ...], str]:
+    """Return the targets with each region replaced by its current members, and a description."""
+    regions = _regions_in(target, view)
+    names = expand_regions(target.arguments, view.regions, view.nodes)
+    if not names:
+        raise Unresolvable(f"no member of the cluster is in {listing(regions)}")
+    if fault.kind is FaultKind.TRANSFER:
+        followers = [node for node in names if node in view.alive and node != view.leader]
+        names = ((followers or names)[0],)
+    names = tuple(name for name in (*view.nodes, *view.clients) if name in names)
+    relation = "in" if len(regions) == len(target.arguments) else "including"
+    return names, f"{listing(names)} ({relation} {listing(regions)})"
 
 
 def minority_with(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
@@ -416,6 +446,9 @@ def _shaped(
         case PartitionShape.BRIDGE if target.role is Role.ALL:
             middle = view.nodes[len(view.nodes) // 2]
             return bridge(middle, middle, view)
+    regions = _regions_in(target, view)
+    if regions:
+        same = None  # each side has its own members in a region
     # The name of the target in a sentence, if it is a single node.
     nodes, words = (same.nodes, "") if same is not None else _targets(fault, view, rng, None)
     match fault.shape:
@@ -425,26 +458,54 @@ def _shaped(
             nodes = minority_with(nodes[0], view.nodes)
     roles = {nodes[0]: words} if words else {}
     direction = fault.direction if fault.shape is PartitionShape.ONE_WAY else None
-    return isolated(nodes, roles, view, direction)
+    clients = expand_regions(regions, view.regions, tuple(view.clients))
+    return isolated(nodes, roles, view, direction, clients)
 
 
 def _on_links(
     fault: PlannedFault, view: ClusterView, names: tuple[str, ...], words: str
 ) -> ResolvedFault:
-    """Apply the rule to every link of the targets: a node's to other nodes, a client's to all."""
-    pairs: dict[tuple[str, str], None] = {}
-    for name in names:
+    """Apply the rule to every link of the targets: a node's to other nodes, a client's to all.
+
+    The links of a region are those between it and other regions.
+    """
+    target = parse_target(fault.targets[view.family])
+    regions = _regions_in(target, view)
+    endpoints = [name for name in target.arguments if name not in regions] if regions else names
+    pairs = dict.fromkeys(_links_between_regions(regions, fault.kind, view))
+    for name in endpoints:
         for other in view.nodes:
             if other != name:
                 pairs[name, other] = pairs[other, name] = None
-    if parse_target(fault.targets[view.family]).role is Role.ALL:
+    if target.role is Role.ALL:
         place = "every link between nodes"
+    elif regions:
+        place = region_links_text(regions, endpoints)
     else:
         place = f"every link of {words} to {link_ends(names)}"
     effects = {name: getattr(fault, name) for name in FIELDS}
     links = tuple(LinkRule(source, destination, **effects) for source, destination in pairs)
     nodes = tuple(name for name in names if name in view.nodes)
     return ResolvedFault(fault, nodes, (), links, f"{effect_words(fault)} on {place}")
+
+
+def _links_between_regions(
+    regions: Sequence[str], kind: FaultKind, view: ClusterView
+) -> Iterator[tuple[str, str]]:
+    """Yield the links into and out of each of ``regions``, as source and destination."""
+    clients = view.clients if kind in CLIENT_LINK_FAULTS else ()
+    for one, other in product((*view.nodes, *clients), view.nodes) if regions else ():
+        ends = view.regions[one], view.regions[other]
+        if ends[0] != ends[1] and any(end in regions for end in ends):
+            yield from ((one, other), (other, one))
+
+
+def region_links_text(regions: Sequence[str], endpoints: Sequence[str]) -> str:
+    """Describe the links of a target that consists of ``regions`` and further ``endpoints``."""
+    text = f"every link from or to {listing(regions)}"
+    if endpoints:
+        text += f" and every link of {listing(endpoints)} to {link_ends(endpoints)}"
+    return text
 
 
 def link_ends(names: Sequence[str]) -> str:

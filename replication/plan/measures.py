@@ -314,6 +314,14 @@ def unit_ns(path: str) -> float:
     return next((_UNITS_NS[word] for word in words if word in _UNITS_NS), 0)
 
 
+def is_fraction(name: str) -> bool:
+    """Return whether the metric with this name or path is a fraction from 0 to 1."""
+    measure = find_measure(name)
+    if measure is not None:
+        return measure.unit is Unit.SHARE
+    return "share" in name.rpartition(".")[2].split("_")
+
+
 def measure_words(name: str) -> str:
     """Return the name of a measure in a sentence, or the path itself if no row has it."""
     found = find_measure(name)

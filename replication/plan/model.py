@@ -139,7 +139,8 @@ class PlannedFault(Fault):
         """Whether its nodes are down until it is healed, or for good."""
         downs = (DiskEffect.FULL, DiskEffect.LOSE_UNSYNCED)
         ends = self.disk is not None and self.disk.effect in downs
-        return ends or self.kind in (FaultKind.KILL, FaultKind.WIPE, FaultKind.REPLACE)
+        kinds = (FaultKind.KILL, FaultKind.STOP, FaultKind.WIPE, FaultKind.REPLACE)
+        return ends or self.kind in kinds
 
     @property
     def deafens(self) -> bool:
@@ -191,6 +192,7 @@ class ClusterView:
     clients: Mapping[str, NodeId]  # client -> home node
     owners: Mapping[str, tuple[NodeId, ...]] = field(default_factory=dict)  # key -> preference list
     leaders: frozenset[NodeId] = frozenset()  # whoever leads some of the keys, or all
+    regions: Mapping[str, str] = field(default_factory=dict)  # node, spare or client -> region
 
 
 @dataclass(frozen=True, slots=True)

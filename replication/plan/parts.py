@@ -138,6 +138,14 @@ def keys_of(document: Document) -> tuple[str, ...]:
     return tuple(sorted({each.key for each in document.workload.operation if each.key is not None}))
 
 
+def value_bytes_of(document: Document) -> int:
+    """Return the size of a written value; YCSB workloads have their own default."""
+    table = document.workload
+    if table.kind in YCSB and "value_bytes" not in table.model_fields_set:
+        return YCSB_VALUE_BYTES
+    return table.value_bytes
+
+
 def clients(document: Document) -> tuple[PlannedClient, ...]:
     """Return the clients, each beside its home node."""
     workload = document.workload
@@ -159,15 +167,12 @@ def workload(document: Document) -> Workload:
     if update is not None:
         updates = 0.5 if table.mix is None else table.mix.get(ADD, 0.0)
         mix = {OperationKind.PUT: updates, OperationKind.GET: 1 - updates}
-    value_bytes = table.value_bytes
-    if table.kind in YCSB and "value_bytes" not in table.model_fields_set:
-        value_bytes = YCSB_VALUE_BYTES
     drawn = DrawnWorkload(
         mix=tuple((OperationKind(kind), share) for kind, share in mix.items() if share > 0),
         keys=key_choice(document),
         arrival=_arrival(document),
         clients=len(clients_of(document)),
-        value_bytes=value_bytes,
+        value_bytes=value_bytes_of(document),
         with_context=update is not None or table.context,
         update=update,
     )

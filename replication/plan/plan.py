@@ -17,7 +17,7 @@ from replication.plan.model import (
     PlannedOperation,
     Timing,
 )
-from replication.plan.regions import RoundTrips, distances
+from replication.plan.regions import RoundTrips, distances, places
 from replication.plan.room import SimulationSettings
 from replication.plan.workload import ClosedArrival, Workload, stream
 from replication.protocol import Family, NodeId
@@ -59,6 +59,7 @@ class Plan:
     room: SimulationSettings = field(default_factory=SimulationSettings)  # if it is simulated
     remark: str = ""  # a sentence that belongs to the figures
     cautions: tuple[str, ...] = ()  # sentences: what may spoil the comparison
+    preload: bool = False  # every key is written before the load starts
 
     def on_real_nodes(self) -> "Plan":
         """Return the plan as it is judged there: no scenario can give them a speed."""
@@ -101,11 +102,12 @@ class Plan:
         operations = self.workload.operations(
             self.seed, names.index(client_name), self.timing.duration_ns
         )
-        return operations if family is None else self._on_side(operations, family)
+        return operations if family is None else self.on_side(operations, family)
 
-    def _on_side(
+    def on_side(
         self, operations: Iterator[PlannedOperation], family: Family
     ) -> Iterator[PlannedOperation]:
+        """Yield ``operations`` with the update method and consistency levels of a side."""
         if family in self.updates_applied:
             operations = _without_reads_before(operations)
         if family not in self.transacting:
@@ -150,6 +152,11 @@ class Plan:
     @property
     def homes(self) -> dict[str, NodeId]:
         return {client.name: client.home for client in self.clients}
+
+    @property
+    def placement(self) -> dict[str, str]:
+        """The region of every node, spare and client; empty without regions."""
+        return places(self.regions, (*self.nodes, *self.spares), self.homes)
 
     def distances(self) -> tuple[LinkRule, ...]:
         """Return what lies between the regions of the cluster, for nodes and clients."""

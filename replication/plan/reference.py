@@ -9,13 +9,13 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, fields
 from enum import Enum
 from functools import cache
-from typing import Any, Literal, get_args, get_origin, get_type_hints
+from typing import Annotated, Any, Literal, get_args, get_origin, get_type_hints
 
-from pydantic import create_model
+from pydantic import BeforeValidator, create_model
 from pydantic.fields import FieldInfo
 
 from replication.plan.schema import Duration, ScenarioDocument, Section, entry
-from replication.plan.units import toml_value
+from replication.plan.units import fraction, percentile, toml_value
 from replication.protocol import Backend, Settings
 
 WIDTH = 99
@@ -126,6 +126,9 @@ def setting_keys(kind: type[Settings]) -> tuple[Key, ...]:
     return next((each.keys for each in _tables(settings_table(kind), "", is_list=False)), ())
 
 
+_PERCENTAGE_PARSERS = {"fraction": fraction, "percentile": percentile}  # by unit of a setting
+
+
 @cache
 def settings_table(kind: type[Settings]) -> type[Section]:
     defaults, hints = kind(), get_type_hints(kind)
@@ -135,6 +138,8 @@ def settings_table(kind: type[Settings]) -> type[Section]:
         value = entry(default, each.metadata.get("meaning", ""), each.metadata.get("example"))
         is_duration = each.name.endswith("_ns")
         hint = Duration | None if is_duration else hints[each.name]
+        if unit := each.metadata.get("unit"):
+            hint = Annotated[hint, BeforeValidator(_PERCENTAGE_PARSERS[unit])]
         keys[each.name.removesuffix("_ns")] = (hint, value)
     return create_model(kind.__name__, __base__=Section, **keys)
 

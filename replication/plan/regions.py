@@ -6,7 +6,7 @@ networking/azure-network-latency; CC BY 4.0). Other clouds are in the same towns
 their cables take much the same ways. ``round_trips`` of a scenario has one's own figures.
 """
 
-from collections.abc import Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from itertools import combinations, permutations
 from typing import TypeAlias
 
@@ -82,8 +82,12 @@ def round_trips(own: Mapping[str, Mapping[str, int]]) -> RoundTrips:
         for one, row in ROUND_TRIP_MS.items()
         for other, each in zip(ROUND_TRIP_MS, row, strict=False)
     }
-    found |= {(one, other): each for one, others in own.items() for other, each in others.items()}
-    return found | {(other, one): found[one, other] for one, other in found}
+    given = {(one, other): ns for one, others in own.items() for other, ns in others.items()}
+    return _in_both_directions(found) | _in_both_directions(given)
+
+
+def _in_both_directions(trips: RoundTrips) -> dict[tuple[str, str], int]:
+    return {**trips, **{(other, one): ns for (one, other), ns in trips.items()}}
 
 
 def unknown_pairs(named: Sequence[str], known: RoundTrips) -> Iterator[tuple[str, str]]:
@@ -104,6 +108,27 @@ def places(
         return {}
     found = {node: named[number % len(named)] for number, node in enumerate(nodes)}
     return found | {client: found[home] for client, home in clients.items()}
+
+
+def is_region(name: str, placement: Mapping[str, str]) -> bool:
+    """Return whether ``name`` is a region in ``placement``, the result of ``places``.
+
+    A node or client takes precedence over a region of the same name.
+    """
+    return name not in placement and name in placement.values()
+
+
+def expand_regions(
+    names: Iterable[str], placement: Mapping[str, str], members: Sequence[str]
+) -> tuple[str, ...]:
+    """Return ``names`` without duplicates, each region replaced by the ``members`` in it."""
+    expanded: list[str] = []
+    for name in names:
+        if is_region(name, placement):
+            expanded += (member for member in members if placement[member] == name)
+        else:
+            expanded.append(name)
+    return tuple(dict.fromkeys(expanded))
 
 
 def distances(

@@ -16,6 +16,7 @@ from replication.plan.model import Timing
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.reading import read_document
+from replication.plan.region_names import with_resolved_regions
 from replication.plan.regions import round_trips
 from replication.plan.schema import SEED_MAX, FaultTable, ScenarioDocument, Section
 from replication.plan.settings import Chosen, FindBackend, read_backends
@@ -70,7 +71,7 @@ def read_scenario(
     findings. Where they are None, expectations may name anything.
     """
     problems = Problems(source)
-    document = read_document(raw, problems)
+    document = with_resolved_regions(read_document(raw, problems))
     check_run(document, problems)
     check_room(document, problems)
     backends = read_backends(document, problems, find)
@@ -112,6 +113,7 @@ def read_scenario(
         backends={family: backends[family].choice for family in Family},
         expectations=expectations,
         workload=parts.workload(document),
+        preload=document.workload.preload,
         scenario=deepcopy(dict(raw)),
         levels={family: getattr(document.workload.consistency, family) for family in Family},
         replica_counts=document.workload.replicas,

@@ -23,6 +23,7 @@ from replication.plan.units import (
     bandwidth_bytes_per_s,
     duration_ns,
     duration_text,
+    fraction,
     rate_per_s,
     rate_text,
     shown,
@@ -43,7 +44,7 @@ Duration: TypeAlias = Annotated[int, BeforeValidator(duration_ns), PlainSerializ
 SignedDuration: TypeAlias = Annotated[int, BeforeValidator(signed_duration_ns)]
 Rate: TypeAlias = Annotated[float, BeforeValidator(rate_per_s), PlainSerializer(rate_text)]
 Bandwidth: TypeAlias = Annotated[int, BeforeValidator(bandwidth_bytes_per_s)]
-Share: TypeAlias = Annotated[float, Field(ge=0, le=1)]
+Share: TypeAlias = Annotated[float, Field(ge=0, le=1), BeforeValidator(fraction)]
 Word: TypeAlias = Annotated[str, Field(min_length=1)]
 
 
@@ -95,7 +96,9 @@ class ClusterSection(Section):
     nodes: int = entry(5, "nodes of each side: n1, n2 ...", ge=1, le=NODES_MAX)
     spares: int = entry(0, 'nodes that wait for a fault of kind "join"', ge=0, le=SPARES_MAX)
     regions: list[Word] = entry(
-        [], "regions of the nodes, in turn; clients are with their nodes", ["us-east", "eu-west"]
+        [],
+        "regions or cities of the nodes, in turn; clients are with their nodes",
+        ["us-east", "Frankfurt"],
     )
     round_trips: dict[str, dict[str, Duration]] = entry(
         {}, "between regions of your own", {"paris": {"tokyo": "220ms"}}
@@ -191,6 +194,7 @@ class WorkloadSection(Section):
     keys: KeysTable = KeysTable()
     arrival: ArrivalTable | None = None
     value_bytes: int = entry(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
+    preload: bool = entry(False, "write every key before the load starts; at most 10,000 keys")
     context: bool = entry(True, "a write carries the context of its client's last read")
     retries: int = entry(
         0, "leader: how often a write of unknown outcome is sent again", ge=0, le=100
@@ -243,14 +247,14 @@ class FaultTable(Section):
         | None
     ) = entry(
         None,
-        'nodes such as "n1" or ["n1", "n2"], leader, follower, random, all, '
+        'nodes such as "n1" or ["n1", "n2"], regions, leader, follower, random, all, '
         "minority-with-leader, first-replica-of:KEY, coordinator-of:KEY; "
         'for each side its own: { leader = "n1", leaderless = "n2" }',
         "leader",
     )
     shape: PartitionShape | None = entry(None, "partition: who is cut off from whom", "halves")
     sides: list[list[Word]] | None = entry(
-        None, "partition: the same, as lists of nodes", [["n1", "n2"]]
+        None, "partition: the same, as lists of nodes or regions", [["n1", "n2"]]
     )
     direction: Direction | None = entry(
         None, "one-way: which messages of the target are lost", "inbound"

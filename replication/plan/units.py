@@ -32,6 +32,7 @@ _DURATION = re.compile(rf"{_NUMBER} ?([a-zµμ]+)")
 _RATE = re.compile(rf"{_NUMBER} ?/ ?([a-z]+)")
 _THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")  # 1.000 is one here, and a thousand elsewhere
 _BANDWIDTH = re.compile(r"([0-9]+(?:\.[0-9]+)?) ?(B|KB|MB|GB) ?/ ?s", re.ASCII)
+_PERCENTAGE = re.compile(r"([-+]?(?:[0-9]+(?:\.[0-9]+)?|\.[0-9]+))\s*%")
 BYTES = {"B": 1, "KB": 1_000, "MB": 1_000_000, "GB": 1_000_000_000}
 BANDWIDTH_MIN = BYTES["KB"]
 BANDWIDTH_MAX = 10 * BYTES["GB"]
@@ -129,6 +130,34 @@ def rate_per_s(value: object) -> float:
     if not 0 < rate <= RATE_PER_S_MAX:
         raise ValueError(f'{shown(value)} is out of range, expected more than 0 to "1000000/s"')
     return rate
+
+
+def percentage(text: str) -> float:
+    """Return "10%" as 0.1. Raises ValueError for other text and outside of 0% to 100%."""
+    return float(_percent(text) / 100)
+
+
+def fraction(value: object) -> object:
+    """Return "10%" as 0.1, and anything but text as it is. Raises ValueError for other text."""
+    return percentage(value) if isinstance(value, str) else value
+
+
+def percentile(value: object) -> object:
+    """Return "95%" as 95.0, and anything but text as it is. Raises ValueError for other text."""
+    return float(_percent(value)) if isinstance(value, str) else value
+
+
+def _percent(text: str) -> Decimal:
+    match = _PERCENTAGE.fullmatch(text.strip())
+    if match is None:
+        raise ValueError(
+            f'{shown(text)} is not a percentage, expected text such as "2.5%" or a number '
+            "without quotes"
+        )
+    percent = Decimal(match[1])
+    if not 0 <= percent <= 100:
+        raise ValueError(f'{shown(text)} is out of range, expected "0%" to "100%"')
+    return percent
 
 
 def rate_text(per_s: float) -> str:

@@ -184,13 +184,13 @@ class DrawnWorkload:
                 due_ns=None if updates else due_ns,
                 kind=kind,
                 key=key,
-                value=self._value(name, sequence) if with_value else None,
+                value=self.written_value(name, sequence) if with_value else None,
                 with_context=self.with_context,
                 update=self.update if updates else None,
                 expects_last=kind is OperationKind.COMPARE_AND_SET,
             )
 
-    def _value(self, client: str, sequence: int) -> str:
+    def written_value(self, client: str, sequence: int) -> str:
         """Return what is written or added: 1, or a text that names its write."""
         match self.update:
             case Update.COUNT:

@@ -8,10 +8,12 @@ from collections.abc import Callable, Coroutine, Iterator, Mapping, Sequence
 from contextlib import AsyncExitStack, contextmanager
 from dataclasses import asdict, dataclass
 from enum import StrEnum
+from functools import partial
 from typing import Any
 
 from replication.backends.registry import load_backend
 from replication.client import reading_back
+from replication.client.requests import Carried
 from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
@@ -20,11 +22,11 @@ from replication.plan.configuration import configuration
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
 from replication.plan.promised import promised
-from replication.plan.regions import places
 from replication.protocol import Family
 from replication.runner.faults import Links
 from replication.runner.load import Driver, Window, quiet_collector
 from replication.runner.nemesis import Nemesis
+from replication.runner.preload import preload
 from replication.runner.settle import (
     SERVING_LIMIT_NS,
     Known,
@@ -41,6 +43,7 @@ class Stage(StrEnum):
     """The stages of one side of a run."""
 
     STARTING = "starting"
+    PRELOADING = "preloading"
     LOADING = "loading"
     SETTLING = "settling"
     READING_BACK = "reading back"
@@ -135,7 +138,7 @@ class Side:
             seed=plan.seed,
             nodes=list(plan.nodes),
             clients=plan.homes,
-            regions=places(plan.regions, (*plan.nodes, *plan.spares), plan.homes),
+            regions=plan.placement,
             load_start_ns=0,
             measure_start_ns=0,
             load_end_ns=0,
@@ -179,17 +182,32 @@ class Side:
             await self._links.add(REGIONS, self._plan.distances())
         await self._system.start()
         await until_serving(self._system, self.nemesis.operator, self._serving_ns)
+        contexts = await self._preload() if self._plan.preload else {}
         watching = asyncio.create_task(self._compare_replicas()) if closely else None
         try:
             with quiet_collector():  # it takes its time, so before the load has a start
-                await self._load()
+                await self._load(contexts)
         finally:
             if watching is not None:
                 watching.cancel()
         if not load_only:
             await self._judge()
 
-    async def _load(self) -> None:
+    async def _preload(self) -> dict[str, Carried]:
+        """Write every key and let the replicas converge; return each key's causal context."""
+        plan, system, operator = self._plan, self._system, self.nemesis.operator
+        promises = self.history.promises
+        self._enter(Stage.PRELOADING)
+        serving = partial(until_serving, system, operator, self._serving_ns)
+        contexts = await preload(
+            plan, self._family, self.driver, serving, has_leader=promises.has_leader
+        )
+        limit_ns = promises.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
+        await settle(system, operator, self._serving_ns, limit_ns, samples=[])
+        self.driver.reset_counts()
+        return contexts
+
+    async def _load(self, contexts: dict[str, Carried]) -> None:
         history, timing = self.history, self._plan.timing
         history.load_start_ns = self._clock.soon_ns()
         history.measure_start_ns = history.load_start_ns + timing.warmup_ns
@@ -211,6 +229,9 @@ class Side:
             )
             for client in self._plan.clients
         ]
+        if contexts:  # or the first write of every preloaded key would create a sibling
+            for session, _ in work:
+                session.inherit(contexts)
         faults = asyncio.create_task(self.nemesis.run(history.load_start_ns))
         self._enter(Stage.LOADING)
         try:

@@ -34,6 +34,17 @@ async def kill(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(*await machine.bring_back(fault.number))
 
 
+async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+    """Shut the node down gracefully; start it again when the fault ends."""
+    machine.keep_down(fault.number)
+    if machine.system.is_running(machine.node):
+        note(await machine.system.terminate(machine.node))
+    else:
+        note(Evidence(f"{machine.node} was not running", False))
+    yield
+    note(*await machine.bring_back(fault.number))
+
+
 async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """End the process and take its disk away; start it on an empty one."""
     machine.keep_down(fault.number)
@@ -154,6 +165,7 @@ async def cut_power(machine: Machine, fault: PlannedFault, note: Note) -> Course
 
 _KINDS = {
     FaultKind.KILL: kill,
+    FaultKind.STOP: stop,
     FaultKind.WIPE: wipe,
     FaultKind.RESTART: restart,
     FaultKind.PAUSE: pause,

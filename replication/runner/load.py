@@ -71,6 +71,7 @@ class Driver:
         self.failure: BaseException | None = None  # a mistake of ours that ended the load
         self.active = 0
         self.lags_ns = array("q")  # of operations that started by the clock
+        self._sent_before = 0  # operations that ``report`` leaves out
         self._clients: list[_Client] = []
         self._idle = asyncio.Event()
 
@@ -102,6 +103,11 @@ class Driver:
         self.operations.append(operation)
         self.counts[operation.outcome] += 1
 
+    def reset_counts(self) -> None:
+        """Leave the operations so far out of ``counts`` and ``report``; they stay recorded."""
+        self.counts = dict.fromkeys(Outcome, 0)
+        self._sent_before = self.sent
+
     def client_done(self) -> None:
         """One client has nothing more to do."""
         self.active -= 1
@@ -119,8 +125,8 @@ class Driver:
         p50, p99 = (lags[int(len(lags) * share)] if lags else 0 for share in (0.5, 0.99))
         cpu_share = cpu_seconds / seconds if seconds > 0 else 0.0
         return DriverReport(
-            planned=self.sent + self.unsent,
-            sent=self.sent,
+            planned=self.sent - self._sent_before + self.unsent,
+            sent=self.sent - self._sent_before,
             send_lag_ns_p50=p50,
             send_lag_ns_p99=p99,
             cpu_share=round(cpu_share, 4),

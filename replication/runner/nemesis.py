@@ -260,6 +260,7 @@ class Nemesis:
             leader=max(leaders)[1] if leaders else None,
             clients={client.name: client.home for client in self._plan.clients},
             owners=owners,
+            regions=self._plan.placement,
             leaders=frozenset(node for _, node in leaders),
         )
 

@@ -327,7 +327,9 @@ class _Search:
         operations = [
             listed(each, history.load_start_ns)
             for each in sorted(history.operations, key=lambda each: each.index)
-            if each.phase is not Phase.FINAL and (failed_ns is None or each.invoke_ns <= failed_ns)
+            if each.phase is not Phase.FINAL
+            and not each.is_preload
+            and (failed_ns is None or each.invoke_ns <= failed_ns)
         ]
         operations.sort(key=lambda each: duration_ns(each["at"]))  # keeps each client's order
         candidate = deepcopy(self.best)

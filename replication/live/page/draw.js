@@ -250,7 +250,7 @@ const cross = (x, y, h) => {           // of a write that is lost
   return mark;
 };
 
-const shortly = fault => fault.sides.length > 1 ? "network cut" : `${fault.nodes.length > 3 ? "all" : fault.nodes.join(", ")} ${{kill: "dead", pause: "paused", clock: "clock wrong", loss: "unheard", delay: "late", jitter: "late", duplicate: "heard twice"}[fault.kind] ?? fault.kind}`;
+const shortly = fault => fault.sides.length > 1 ? "network cut" : `${fault.nodes.length > 3 ? "all" : fault.nodes.join(", ")} ${{kill: "dead", stop: "stopped", pause: "paused", clock: "clock wrong", loss: "unheard", delay: "late", jitter: "late", duplicate: "heard twice"}[fault.kind] ?? fault.kind}`;
 
 const WEIGHTS = {write_lost: 9, elected: 6, stale_read: 5, fault: 6, siblings_created: 5, delete_undone: 7, log_truncated: 5, siblings_resolved: 3, peer_suspected: 3, hints_delivered: 2, version_dropped: 2};
 const weight = (event, key) => event.kind === "election_started" ? 4 : (WEIGHTS[event.kind ?? event.f] ?? (event.f === "fault" ? 6 : 1)) + (event.key && event.key === key ? 2 : 0);

@@ -1,0 +1,101 @@
+"""Resolves the region names of a scenario: cities, cloud provider names and any letter case.
+
+A region keeps the spelling that ``cluster.regions`` gives it, so reports use the author's names.
+All other mentions are rewritten to that spelling before the scenario is validated.
+"""
+
+from collections.abc import Iterable, Mapping, Sequence
+from itertools import combinations
+
+from replication.plan.faults import Role, parse_target
+from replication.plan.parts import clients_of, nodes_of, spares_of
+from replication.plan.problems import closest
+from replication.plan.regions import CALLED, region_called, round_trips
+from replication.plan.schema import ClusterSection, FaultTable, ScenarioDocument, TargetTable
+
+
+def with_resolved_regions(document: ScenarioDocument) -> ScenarioDocument:
+    """Return the scenario with one spelling per region. Unknown names stay as they are."""
+    if not document.cluster.regions:
+        return document
+    regions = _unified(document.cluster)
+    trips = _round_trips(regions, document.cluster.round_trips)
+    cluster = document.cluster.model_copy(update={"regions": regions, "round_trips": trips})
+    endpoints = {*nodes_of(document), *spares_of(document), *clients_of(document)}
+    faults = [_resolved_fault(fault, regions, endpoints) for fault in document.fault]
+    return document.model_copy(update={"cluster": cluster, "fault": faults})
+
+
+def closest_region(name: str, regions: Iterable[str]) -> str | None:
+    """Return the name of one of ``regions`` that ``name`` is probably a misspelling of."""
+    spellings = {
+        spelling.casefold(): spelling
+        for region in regions
+        for spelling in (_identity(region), *CALLED.get(_identity(region), ()), region)
+    }
+    match = closest(name.casefold(), spellings)
+    return None if match is None else spellings[match]
+
+
+def _identity(name: str) -> str:
+    """Return a key that is equal for all names of one region."""
+    return region_called(name) or name.casefold()
+
+
+def _unified(cluster: ClusterSection) -> list[str]:
+    """Return ``cluster.regions`` with each alias replaced by the region's first spelling.
+
+    Two names with an explicit round trip between them are different regions.
+    """
+    explicit = round_trips(cluster.round_trips)
+    spellings: dict[str, str] = {}
+    for name in dict.fromkeys(cluster.regions):
+        aliases = (
+            other
+            for other in spellings.values()
+            if _identity(other) == _identity(name) and (other, name) not in explicit
+        )
+        spellings[name] = next(aliases, name)
+    return [spellings[name] for name in cluster.regions]
+
+
+def _round_trips(
+    regions: Sequence[str], own: Mapping[str, Mapping[str, int]]
+) -> dict[str, dict[str, int]]:
+    """Return the scenario's ``own`` round trips, completed for ``regions`` as they are spelled.
+
+    Its entry for an alias takes precedence over the built-in table.
+    """
+    entries = [(one, other, ns) for one, row in own.items() for other, ns in row.items()]
+    explicit = {frozenset((one, other)) for one, other, _ in entries}
+    aliased = {frozenset(pair): ns for pair, ns in round_trips({}).items()}
+    aliased |= {frozenset(map(_identity, (one, other))): ns for one, other, ns in entries}
+    trips = {one: dict(row) for one, row in own.items()}
+    for pair in combinations(dict.fromkeys(regions), 2):
+        trip_ns = aliased.get(frozenset(map(_identity, pair)))
+        if trip_ns is not None and frozenset(pair) not in explicit:
+            trips.setdefault(pair[0], {})[pair[1]] = trip_ns
+    return trips
+
+
+def _resolved_fault(fault: FaultTable, regions: Sequence[str], endpoints: set[str]) -> FaultTable:
+    def spelled(name: str) -> str:
+        if name in endpoints or name in regions:
+            return name
+        return next((region for region in regions if _identity(region) == _identity(name)), name)
+
+    def expression(text: str) -> str:
+        target = parse_target(text)
+        return ",".join(map(spelled, target.arguments)) if target.role is Role.NAMED else text
+
+    changes: dict[str, object] = {}
+    if isinstance(fault.target, TargetTable):
+        texts = {family: expression(text) for family, text in fault.target if text is not None}
+        changes["target"] = fault.target.model_copy(update=texts)
+    elif isinstance(fault.target, list):
+        changes["target"] = [expression(text) for text in fault.target]
+    elif fault.target is not None:
+        changes["target"] = expression(fault.target)
+    if fault.sides is not None:
+        changes["sides"] = [[spelled(name) for name in side] for side in fault.sides]
+    return fault.model_copy(update=changes)

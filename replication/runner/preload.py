@@ -1,0 +1,96 @@
+"""Writes every key before the load starts (``workload.preload``)."""
+
+from collections import Counter
+from collections.abc import Awaitable, Callable, Iterator, Sequence
+from itertools import count
+
+from replication.client.requests import Carried
+from replication.client.session import Session
+from replication.errors import ReplicationError
+from replication.history import PRELOAD_CLIENT_PREFIX, Operation, Outcome, Phase
+from replication.plan.model import PlannedClient, PlannedOperation, Route
+from replication.plan.plan import Plan
+from replication.plan.preload import KeyGroup, group_operations, key_groups
+from replication.protocol import Family
+from replication.runner.load import Driver, Window
+
+CLIENTS = 16
+BATCH_GROUPS = 64  # small, so that a cluster that refuses writes is detected early
+ATTEMPTS_MAX = 10  # per key
+TIMEOUT_NS_MIN = 1_000_000_000  # the scenario's timeout may be too short for a bulk load
+
+
+class PreloadFailed(ReplicationError):
+    """The cluster did not acknowledge a write of the initial data."""
+
+
+async def preload(
+    plan: Plan,
+    family: Family,
+    driver: Driver,
+    until_serving: Callable[[], Awaitable[None]],
+    *,
+    has_leader: bool,
+) -> dict[str, Carried]:
+    """Write every key and return its causal context; raise PreloadFailed if that fails.
+
+    The operations are recorded by ``driver`` as warm-up. Their clients are in no region.
+    """
+    sessions = [_session(plan, family, number, has_leader) for number in range(CLIENTS)]
+    sequences = {session.client.name: count(1) for session in sessions}
+    failures: Counter[KeyGroup] = Counter()
+
+    def operations(client: str, groups: Sequence[KeyGroup]) -> Iterator[PlannedOperation]:
+        for keys in groups:
+            retry = keys in failures
+            yield from group_operations(plan.workload, client, sequences[client], keys, retry=retry)
+
+    contexts: dict[str, Carried] = {}
+    pending = key_groups(plan.workload)
+    while pending:
+        batch, recorded = pending[:BATCH_GROUPS], len(driver.operations)
+        assigned = [batch[number::CLIENTS] for number in range(CLIENTS)]
+        work = [
+            (session, plan.on_side(operations(session.client.name, groups), family))
+            for session, groups in zip(sessions, assigned, strict=True)
+            if groups
+        ]
+        await driver.run(work, Window(driver.clock.now_ns(), None, Phase.WARMUP))
+        errors = _first_errors(driver.operations[recorded:])
+        failed = [keys for keys in batch if not errors.keys().isdisjoint(keys)]
+        for session, groups in zip(sessions, assigned, strict=True):
+            written = (key for keys in groups for key in keys if key in session.contexts)
+            contexts |= {key: session.contexts[key] for key in written}
+        failures.update(failed)
+        for keys in failed:
+            if failures[keys] == ATTEMPTS_MAX:
+                error = next(errors[key] for key in keys if key in errors)
+                raise PreloadFailed(
+                    f"workload.preload: no write of {error.key} was acknowledged in "
+                    f"{ATTEMPTS_MAX} attempts; last error: {error.message or error.error}"
+                )
+        if failed:
+            await until_serving()
+        pending[:BATCH_GROUPS] = failed
+    return contexts
+
+
+def _session(plan: Plan, family: Family, number: int, has_leader: bool) -> Session:
+    client = PlannedClient(
+        f"{PRELOAD_CLIENT_PREFIX}{number + 1}",
+        plan.nodes[number % len(plan.nodes)],
+        Route.FOLLOW,
+        round_trip_ns=plan.clients[0].round_trip_ns,
+    )
+    timeout_ns = max(plan.timing.operation_timeout_ns, TIMEOUT_NS_MIN)
+    return Session(client, family, plan.nodes, timeout_ns, has_leader=has_leader)
+
+
+def _first_errors(operations: Sequence[Operation]) -> dict[str, Operation]:
+    """Return the first unsuccessful operation of each key that has no acknowledged write."""
+    written = {op.key for op in operations if op.kind.is_write and op.outcome is Outcome.OK}
+    return {
+        op.key: op
+        for op in reversed(operations)
+        if op.outcome is not Outcome.OK and op.key not in written
+    }

@@ -27,6 +27,7 @@ from replication.client.session import Attempt, Sink
 from replication.errors import ReplicationError
 from replication.history import LinkTotals, MachineReport, NodeEvent
 from replication.history.delays import Spans
+from replication.node.progress import Report
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
@@ -83,6 +84,7 @@ class Account:
     cpu_seconds: dict[NodeId, float] = field(default_factory=dict)
     counters: dict[NodeId, dict[str, int]] = field(default_factory=dict)
     delays: Spans = field(default_factory=dict)  # one way, by leg (``replication.history.delays``)
+    progress: Sequence[Report] = ()  # of replication, in order of time for each node
     machine: MachineReport = field(default_factory=MachineReport)  # how busy it was under load
     conditions: str = ""  # of a real database: who fails over, and what is not at its default
     polled_every_ns: int = 0  # how often nodes without events were asked who leads, else 0

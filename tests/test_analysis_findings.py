@@ -72,11 +72,23 @@ def test_what_nobody_promised_fails_no_run() -> None:
     assert found.verdict is Verdict.VALID
 
 
-def test_who_promises_nothing_is_never_green() -> None:
+@pytest.mark.parametrize(
+    ("expected", "verdict"), [("valid", Verdict.VALID), ("violated", Verdict.VIOLATED)]
+)
+def test_expectations_about_data_decide_for_a_side_without_guarantees(
+    expected: str, verdict: Verdict
+) -> None:
+    sides = valid_sides()
+    sides["leaderless"].promises = Promises("Nothing.", has_leader=False)
+    assert run(sides, expects(LEADERLESS, "durability", expected)).verdict is verdict
+    assert run(sides, expects(LEADER, "durability", "valid")).verdict is Verdict.UNKNOWN
+
+
+def test_a_latency_bound_does_not_pass_a_side_without_guarantees() -> None:
     """Whatever else was as expected: in words, as an error in JUnit, and in the verdict."""
     sides = valid_sides()
     sides["leaderless"].promises = Promises("Nothing.", has_leader=False)
-    found = run(sides, expects(LEADERLESS, "durability", "valid"))
+    found = run(sides, Expectation("expect[1]", LEADERLESS, measure="write-p50", below=1e6))
     assert found.expectations[0].verdict is Verdict.VALID
     assert found.verdict is Verdict.UNKNOWN
     found.answer = "Something was measured."

@@ -34,6 +34,7 @@ from replication.errors import (
     QuorumUnreachable,
 )
 from replication.node.messages import fill, numbered, result_of
+from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
     Instant,
@@ -202,6 +203,10 @@ class CertifiedCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         """See ``Core``."""
         return self.raft.contents()
+
+    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+        """See ``replication.node.progress``."""
+        return self.raft.replication_progress(everything=everything)
 
     def _due_ns(self, proposed: Proposed) -> int:
         # One that could not be sent waits for a leader: see ``flush``.

@@ -23,6 +23,7 @@ from replication.errors import (
     QuorumTimeout,
 )
 from replication.node.messages import fill, numbered, result_of
+from replication.node.progress import KeyProgress, key_progress
 from replication.protocol import (
     Effect,
     Instant,
@@ -42,7 +43,7 @@ from replication.protocol import (
 )
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 from replication.values.counters_and_sets import shown
-from replication.values.versions import decode, encode, without_value
+from replication.values.versions import Siblings, decode, encode, without_value
 
 ORIGIN: Final = b"origin"
 WAITING_MAX: Final = 10_000  # writes that came before what they follow
@@ -76,6 +77,7 @@ class AsyncCore:
         self._taken = Taken()
         self._waiting: dict[tuple[str, int], messages.Record] = {}  # for what precedes them
         self._asked: dict[int, Asked] = {}
+        self._flushed: dict[str, Siblings] = {}  # keys that changed in the last turn
         self._beat_ns = 0
         self._now_ns = 0
         self._effects: list[Effect] = []
@@ -160,6 +162,7 @@ class AsyncCore:
     def flush(self, now: Instant) -> list[Effect]:
         """See ``Core``: tell the others what they are to hear from here."""
         self._now_ns = now.monotonic_ns
+        self._flushed, self.keys.merged = self.keys.merged, {}
         beats = self._now_ns >= self._beat_ns
         if beats:
             self._beat_ns = self._now_ns + self._settings.heartbeat_ns
@@ -206,6 +209,12 @@ class AsyncCore:
         for key, siblings in sorted(self.keys.held.items()):
             versions = [without_value(each) for each in siblings.distinct()]
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=versions)
+
+    def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
+        """See ``replication.node.progress``."""
+        keys = self.keys.held if everything else self._flushed
+        lww = self.keys.last_write_wins
+        return [key_progress(key, siblings, self.members, lww) for key, siblings in keys.items()]
 
     # Operations.
 

@@ -60,6 +60,8 @@ class Keys:
         self.origin = ""  # names the dots of this leader
         self._forgotten = 0  # dots of this leader that no vector here tells of any more
         self.changes: list[Write] = []
+        self.merged: dict[str, Siblings] = {}  # keys that changed in this turn
+        self.last_write_wins = not self._kind.keeps_siblings
         self.events: list[event_pb2.Event] = []
 
     def load(self, saved: Saved, origin: str) -> None:
@@ -90,7 +92,7 @@ class Keys:
         held = self.of(key)
         after = self._versioning.merge(held, incoming)
         if after is not held:
-            self.held[key] = after
+            self.held[key] = self.merged[key] = after
             self.changes.append(Put(KEYS, key.encode(), encode(after)))
             self.events += change_events(key, held, after)
             self._note_tombstones(key, after)

@@ -25,6 +25,7 @@ from leader.primary_backup.standby import Incoming
 from leader.raft.reads import Keys
 from leader.v1 import primary_backup_pb2
 from replication.errors import InvalidRequest, NotLeader, OperationError, Overloaded
+from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
     Instant,
@@ -152,6 +153,12 @@ class PrimaryBackupCore:
         for key, version in self.replica.database.items():
             bare = storage_pb2.Version(tombstone=version.tombstone, write_id=version.write_id)
             yield control_pb2.KeyContents(key=key, owners=self.replica.members, versions=[bare])
+
+    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+        """See ``replication.node.progress``."""
+        log = self.replica.log
+        index = log.handed_index
+        return [LogProgress(self.replica.members, log.epoch_at(index), index, log.epoch_starts())]
 
     # Requests.
 

@@ -43,6 +43,10 @@ class Log(raft.Log):
         end = self._starts[place] - 1 if place < len(self._starts) else self.last_index
         return min(index, end, self.last_index)
 
+    def epoch_starts(self) -> list[tuple[Epoch, Index]]:
+        """Return (epoch, index of its first record) for every epoch."""
+        return [*zip(self._epochs, self._starts, strict=True)]
+
     def history(self, until: Index | None = None) -> list[primary_backup_pb2.EpochStart]:
         """Return where each epoch begins, up to index ``until``."""
         return [

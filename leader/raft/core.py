@@ -31,6 +31,7 @@ from leader.raft.state_machine import MakeMachine, StateMachine
 from leader.raft.status import Ballot, ballot_of, contents_of, role_of, status_of
 from leader.v1 import raft_pb2
 from replication.errors import InvalidRequest, NotLeader, Overloaded
+from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
     Instant,
@@ -201,6 +202,11 @@ class RaftCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         """See ``Core``."""
         return contents_of(self.replica)
+
+    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+        """See ``replication.node.progress``."""
+        log, members = self.replica.log, self.replica.configuration.members
+        return [LogProgress(members, log.term_at(log.handed_index), log.handed_index)]
 
     def ballot(self, entries: int) -> Ballot:
         """Return the vote, the election timer and the last entries, for whoever looks on."""

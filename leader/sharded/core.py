@@ -34,6 +34,7 @@ from replication.errors import (
     OperationError,
     Overloaded,
 )
+from replication.node.progress import LogProgress
 from replication.protocol import (
     Effect,
     Instant,
@@ -232,6 +233,16 @@ class ShardedCore:
                 if following is None or each.key < following.name:
                     each.owners[:] = sorted(each.owners, key=lambda node: node != leader)
                     yield each
+
+    def replication_progress(self, *, everything: bool) -> list[LogProgress]:
+        """See ``replication.node.progress``."""
+        written = (group for group, effects in self.groups.turns if Persist in map(type, effects))
+        return [
+            log._replace(key_range=(group.keys.start, group.keys.end))
+            for group in (self.groups if everything else written)
+            if group.keys is not None
+            for log in group.core.replication_progress(everything=everything)
+        ]
 
     # Requests of clients.
 

@@ -26,6 +26,7 @@ from leaderless.dynamo.tombstones import Tombstones
 from leaderless.dynamo.writes import Writes
 from leaderless.v1 import dynamo_pb2
 from replication.errors import ConfigError, Overloaded
+from replication.node.progress import KeyProgress, key_progress
 from replication.protocol import (
     Effect,
     Instant,
@@ -56,6 +57,8 @@ class DynamoCore:
         self._membership = membership
         self._settings = settings
         self._rng = rng
+        # The keys that the last flush wrote, as a replica and as a fallback node.
+        self._flushed: tuple[Iterable[str], Iterable[str]] = ((), ())
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """Start from the saved state, if there is any.
@@ -204,6 +207,7 @@ class DynamoCore:
         """Return the effects of all inputs since the last call, in the order of ``Outbox``."""
         node = self._node
         writes: list[Write] = []
+        self._flushed = node.replica.changed, node.stand_ins.changed
         # Most turns change nothing, or only the replica.
         for part in (node.replica, node.stand_ins, self._handoff, self._rings, self._acceptors):
             if part.changed:
@@ -232,6 +236,20 @@ class DynamoCore:
         node = self._node
         yield from node.replica.contents(node.ring, self._leftovers.to_hand_over)
         yield from node.stand_ins.contents(node.ring, lambda _: True)
+
+    def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
+        """See ``replication.node.progress``. Keys held as a fallback node are included.
+
+        While a key moves, its replicas are its next owners.
+        """
+        node, ring = self._node, self._node.ring
+        lww = not self._settings.versions.keeps_siblings
+        return [
+            key_progress(key, store.siblings(key), ring.moving(key) or ring.preference(key), lww)
+            for store, changed in zip((node.replica, node.stand_ins), self._flushed, strict=True)
+            for key in (store.keys() if everything else changed)
+            if key in store
+        ]
 
     def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
         """Return the actor of this node's dots, this life, and what to persist.

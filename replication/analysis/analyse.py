@@ -30,8 +30,9 @@ from replication.analysis.latency import (
 )
 from replication.analysis.leadership import leadership, leases, role_periods, split_brains, standbys
 from replication.analysis.ledger import ledger
-from replication.analysis.measures import measure, written
+from replication.analysis.measures import is_lower_bound, measure, written
 from replication.analysis.records.data import ConflictLedger, Staleness
+from replication.analysis.replication_lag import replication_lag
 from replication.analysis.staleness import pbs, staleness
 from replication.analysis.traffic import bytes_between_regions
 from replication.analysis.upkeep import gossip, handoffs, member_changes, snapshots
@@ -111,6 +112,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         roles=view.once(role_periods),
         latency_points=points,
         staleness=staleness(view) if view.once(reads_show_writes) else Staleness(),
+        replication_lag=replication_lag(history.replication_lag),
         ladder=ladder(findings),
         pbs=pbs(view),
         throughput_per_s=throughput_per_s(view),
@@ -171,6 +173,11 @@ def analyse_run(
     """Return the findings of a run; ``histories`` by side, one or both, in any order."""
     order = sorted(histories, key=("leader", "leaderless").index)
     sides = {side: analyse(histories[side], clock) for side in order}
+    for name, side in sides.items():
+        side.has_data_expectations = any(
+            expectation.side.value == name and _is_about_data(expectation)
+            for expectation in header.expectations
+        )
     expectations = judge(header.expectations, sides)
     return RunFindings(
         name=header.name,
@@ -189,6 +196,12 @@ def analyse_run(
         remark=header.remark,
         measures=list(header.measures),
     )
+
+
+def _is_about_data(expectation: Expectation) -> bool:
+    """Return whether it names a check or bounds damage to data, as opposed to speed or cost."""
+    metric = find_measure(expectation.measure or "")
+    return expectation.check is not None or (metric is not None and metric.counts_harm)
 
 
 _TOO_BUSY = ", on a machine that was too busy"
@@ -241,6 +254,11 @@ def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdic
     is_harm = value > 0 and found is not None and found.counts_harm
     if side.machine.too_busy and not is_harm:
         return Verdict.UNKNOWN, observed + _TOO_BUSY
+    if is_lower_bound(side, expectation.measure or ""):
+        observed = f"at least {observed}"
+        # A lower bound can refute an upper limit and confirm a lower one, nothing else.
+        if met and (expectation.below, expectation.equals) != (None, None):
+            return Verdict.UNKNOWN, f"{observed}: some writes never reached every replica"
     if not met:
         return Verdict.VIOLATED, observed
     if side.unserved and not is_harm:
@@ -261,7 +279,7 @@ def overall(
 
     If a check has an expectation for its side, only that counts, so an expected violation is fine.
     A side is UNKNOWN or worse if it was interrupted, if its machine was too busy, if too little of
-    its load was acknowledged, or if it promises nothing.
+    its load was acknowledged, or if it has neither guarantees nor expectations about its data.
     """
     expected = {(each.side.value, each.check) for each in expectations}
     verdicts = [result.verdict for result in results]

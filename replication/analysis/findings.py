@@ -11,7 +11,13 @@ from dataclasses import dataclass, field
 from enum import StrEnum
 from typing import Any
 
-from replication.analysis.records.data import ConflictLedger, ConvergenceReport, Pbs, Staleness
+from replication.analysis.records.data import (
+    ConflictLedger,
+    ConvergenceReport,
+    Pbs,
+    ReplicationLag,
+    Staleness,
+)
 from replication.analysis.records.pictures import WitnessPicture
 from replication.analysis.records.service import (
     Availability,
@@ -141,6 +147,7 @@ class SideFindings:
     member_changes: list[MemberChange] = field(default_factory=list)
     gossip: Gossip | None = None
     staleness: Staleness = field(default_factory=Staleness)
+    replication_lag: ReplicationLag | None = None  # None: its nodes report no progress
     ladder: Ladder = field(default_factory=Ladder)
     pbs: Pbs | None = None
     throughput_per_s: float = 0.0  # acknowledged operations while measuring
@@ -161,6 +168,7 @@ class SideFindings:
     machine: MachineReport = field(default_factory=MachineReport)
     lag_share: float | None = None  # of the driver in the latencies, the worse of p50 and p99
     unserved: str | None = None  # why the load shows nothing, if too little was acknowledged
+    has_data_expectations: bool = False  # the scenario's; they can replace missing guarantees
     interrupted: bool = False
     problems: list[str] = field(default_factory=list)
     settings: dict[str, Any] = field(default_factory=dict)
@@ -178,7 +186,7 @@ class SideFindings:
             return "the run was interrupted"
         if self.machine.too_busy:
             return "the machine was too busy"
-        if self.unserved is None and self.promises_nothing:
+        if self.unserved is None and self.promises_nothing and not self.has_data_expectations:
             return "it promises nothing that could be judged"
         return self.unserved
 

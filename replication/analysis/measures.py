@@ -104,6 +104,13 @@ def measure(side: SideFindings, name: str) -> float | None:
     return _follow(side, measure_path(name).split("."))
 
 
+def is_lower_bound(side: SideFindings, name: str) -> bool:
+    """Return whether the metric depends on censored samples, so its true value is greater."""
+    group, _, statistic = measure_path(name).partition(".")
+    lag = side.replication_lag
+    return group == "replication_lag" and lag is not None and statistic in lag.lower_bounds
+
+
 def row(side: SideFindings) -> dict[str, Any]:
     """Return what a side is, and every measure by its name; durations are milliseconds."""
     found: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}

@@ -77,6 +77,7 @@ class ClusterSpec:
     seed: int = 0
     spares: tuple[NodeId, ...] = ()  # not started, until ``start_node``; no members
     probes: bool = False  # nodes tell how long messages take
+    progress: bool = False  # nodes record their replication progress
 
     @property
     def everybody(self) -> tuple[NodeId, ...]:
@@ -187,6 +188,7 @@ class Cluster:
             sync=spec.sync,
             seed=spec.seed,
             probes=spec.probes,
+            progress=spec.progress,
         )
         path = folder / CONFIG_FILE
         path.touch(mode=0o600)  # it holds the secret

@@ -26,7 +26,8 @@ from replication.cluster.timers import Timers
 from replication.errors import ConfigError
 from replication.history import LinkTotals, NodeEvent
 from replication.history.delays import Spans, legs
-from replication.host.config import EVENTS_FILE
+from replication.host.config import EVENTS_FILE, PROGRESS_FILE
+from replication.node.progress import Report, decode_reports
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
 from replication.plan.schema import NODES_MAX, PROCESSES_MAX
@@ -153,6 +154,15 @@ def events_in(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
         yield NodeEvent(time_ns, fields.pop("node"), fields.pop("event"), fields)
 
 
+def read_progress(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[Report]:
+    """Return the replication progress that the nodes have recorded, timed from ``zero_ns``."""
+    reports: list[Report] = []
+    for node in nodes:
+        with suppress(FileNotFoundError):
+            reports += decode_reports((folder / node / PROGRESS_FILE).read_bytes(), node, zero_ns)
+    return sorted(reports, key=lambda report: report[0])
+
+
 CONNECT_TIMEOUT_S = 10.0
 
 
@@ -176,7 +186,15 @@ class Processes:
         promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
         probes = promises.partial_quorums
         self._spec = ClusterSpec(
-            plan.nodes, choice, family, folder, plan.sync, plan.seed, plan.spares, probes=probes
+            plan.nodes,
+            choice,
+            family,
+            folder,
+            plan.sync,
+            plan.seed,
+            plan.spares,
+            probes=probes,
+            progress=True,
         )
         cluster = self._cluster = Cluster(self._spec)
         # To these a run has nothing to add.
@@ -345,6 +363,7 @@ class Processes:
             cpu_seconds=self._ledger.cpu_seconds(),
             counters=self._ledger.counters(),
             delays=self._delays,
+            progress=read_progress(self._spec.folder, self._spec.everybody, self.clock.zero_ns),
             machine=self._waiting.report(),
             sync_ns_p50=fast,
             sync_ns_p99=slow,

@@ -164,6 +164,14 @@ class LinkTotals:
     bytes_between_regions: int = 0  # of the bytes
 
 
+@dataclass(slots=True)
+class LagSamples:
+    """Replication lags of acknowledged writes (``replication.runner.lag``); empty: not observed."""
+
+    complete_ns: list[int] = field(default_factory=list)  # every replica stored the write
+    censored_ns: list[int] = field(default_factory=list)  # some never did: time to the run's end
+
+
 SEND_LAG_NS_P99_MAX = 2_000_000  # above it, or above CPU_SHARE_MAX, a run is generator-bound
 CPU_SHARE_MAX = 0.6
 
@@ -242,6 +250,7 @@ class History:
     # One-way delays in nanoseconds by leg ("write", "acknowledgement", "read", "response",
     # "forward", "backward", "own", "queue", "request", "reply"), sampled; see ``delays``.
     delays: dict[str, list[int]] = field(default_factory=dict)
+    replication_lag: LagSamples = field(default_factory=LagSamples)
     operations: list[Operation] = field(default_factory=list)
     faults: list[FaultRecord] = field(default_factory=list)
     events: list[NodeEvent] = field(default_factory=list)

@@ -12,6 +12,7 @@ while the disk is busy, share one ``fdatasync`` in a worker thread.
     process    one node assembled from the following
     node       the owner of the core: inbox, turns, timer, the log of what was observed
     effects    order and group commit
+    progress   the file of replication progress, for replication lag
     store      the append-only log on disk and the ordered maps in memory
     links      connections to the peers, and probes that measure how long messages take
     server     the gRPC server, which takes calls as they come

@@ -98,6 +98,7 @@ CONFIG_FILE = "config.json"
 STORE_FILE = "store.log"
 MADE_FILE = "store.made"  # beside it: remembers that there was one
 EVENTS_FILE = "events.jsonl"
+PROGRESS_FILE = "progress.jsonl"
 
 ZYGOTE_MESSAGE_MAX = 256  # bytes of one message between a launcher and a zygote
 
@@ -122,6 +123,7 @@ class NodeConfig:
     seed: int = 0
     spares: list[str] = field(default_factory=list)  # the nodes that are no members at the start
     probes: bool = False  # tell how long messages take (``probes``)
+    progress: bool = False  # record replication progress in PROGRESS_FILE
 
     @property
     def members(self) -> tuple[str, ...]:

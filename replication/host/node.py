@@ -18,6 +18,7 @@ from replication.errors import OperationError, Overloaded
 from replication.host.clock import NodeClock
 from replication.host.effects import DiskThread, Performer
 from replication.host.links import Link
+from replication.host.progress import ProgressLog
 from replication.host.store import Store
 from replication.node.admission import refusal
 from replication.node.events import event_record
@@ -93,13 +94,21 @@ class HostNode:
     """Runs one core: inbox, turns, timer, effects. Everything happens on one event loop."""
 
     def __init__(
-        self, core: Core, store: Store, links: dict[NodeId, Link], events: EventLog, *, synced: bool
+        self,
+        core: Core,
+        store: Store,
+        links: dict[NodeId, Link],
+        events: EventLog,
+        *,
+        synced: bool,
+        progress: ProgressLog | None = None,
     ) -> None:
         """Take a core that was not started yet; ``start`` must be called on a running loop."""
         self.core = core  # others only look at it
         self.store = store
         self.links = links
         self._events = events
+        self._progress = progress
         self.clock = NodeClock()
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
@@ -279,6 +288,8 @@ class HostNode:
     def _end_turn(self) -> None:
         self.performer.perform(self.core.flush(self.clock.now()))
         self.performer.commit()
+        if self._progress is not None:
+            self._progress.end_turn(self.performer)
         self._arm()
         if self._status_due:
             self._check_status()

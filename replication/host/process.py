@@ -18,6 +18,7 @@ from replication.errors import ConfigError, OperationError
 from replication.host.config import (
     EVENTS_FILE,
     MESSAGE_BYTES_MAX,
+    PROGRESS_FILE,
     STORE_FILE,
     SYNC_ALWAYS,
     NodeConfig,
@@ -26,9 +27,11 @@ from replication.host.config import (
 )
 from replication.host.links import Incoming, Link, send_probes
 from replication.host.node import EventLog, HostNode
+from replication.host.progress import ProgressLog
 from replication.host.server import LazyReflection, make_server
 from replication.host.services import Answer, ControlService, Edge, StorageService
 from replication.host.store import Store
+from replication.node.progress import progress_of
 from replication.protocol import HostedCore, Membership, check
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2_grpc
 
@@ -78,7 +81,11 @@ class HostProcess:
             peer: Link(config.node, peer, config.addresses[peer], config.secret, fault_rng, parse)
             for peer in config.peers
         }
-        self.node = HostNode(core, self._store, self._links, self._events, synced=synced)
+        progress = progress_of(core) if config.progress else None
+        self._progress = None if progress is None else ProgressLog(folder / PROGRESS_FILE, progress)
+        self.node = HostNode(
+            core, self._store, self._links, self._events, synced=synced, progress=self._progress
+        )
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]
             hosted.attach(folder, self.node.perform)
@@ -191,6 +198,8 @@ class HostProcess:
         else:
             self._store.close()
         self._events.close()
+        if self._progress is not None:
+            self._progress.close()
 
 
 def _refuse_taken(host: str, port: int) -> None:

@@ -217,6 +217,12 @@ MEASURES: tuple[Measure, ...] = (
     *_rows(
         Subject.REPAIR,
         ("converged", "replicas equal after healing within", "convergence.after_heal_ns", *_MAIN),
+        ("replication-lag-p50", "replication lag, median", "replication_lag.p50_ms", *_INSIDE),
+        ("replication-lag-p99", "replication lag, 99th percentile",
+         "replication_lag.p99_ms", *_INSIDE),
+        ("replication-lag-max", "replication lag, maximum", "replication_lag.max_ms", *_INSIDE),
+        ("unreplicated-writes", "acknowledged writes that never reached every replica",
+         "replication_lag.unreplicated_share", *_INSIDE),
         ("compared-keys", "keys whose replicas were compared", "convergence.keys", _NEITHER),
         ("differing-at-heal", "keys whose replicas differed when healed",
          "convergence.differing_at_heal"),

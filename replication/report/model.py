@@ -151,6 +151,8 @@ class Head:
             return f"{self.title} broke a promise"
         if found.problems:
             return f"{self.title} could not be judged: {found.problems[0]}"
+        if found.promises_nothing and found.doubt is None:
+            return f"{self.title} gives no guarantees and is checked against the expectations only"
         if found.promises_nothing:
             return f"{self.title} promises nothing that could be judged"
         if found.verdict is Verdict.VALID:

@@ -5,7 +5,13 @@ from dataclasses import replace
 from statistics import median
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.measures import have_other_disks, measure, spelled, written
+from replication.analysis.measures import (
+    have_other_disks,
+    is_lower_bound,
+    measure,
+    spelled,
+    written,
+)
 from replication.plan.measures import (
     BY_REGION,
     MEASURES,
@@ -110,6 +116,9 @@ def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
     ):
         return None
     texts = {name: withheld[name] or with_range(each, several) for name, several in found.items()}
+    for name, sides in columns.items():
+        if found[name] and any(is_lower_bound(side, each.path) for side in sides):
+            texts[name] = f"≥ {texts[name]}"
     # Sides run one after the other: on a busy machine each met another one.
     busy = any(side.machine.too_busy for sides in columns.values() for side in sides)
     return Row(
@@ -127,6 +136,8 @@ def _withheld(each: Measure, side: SideFindings, *, mixed: bool) -> str:
     ones.
     """
     if side.polled_every_ns > 0 and each.inside:
+        return NOT_SEEN
+    if each.path.startswith("replication_lag.") and side.replication_lag is None:
         return NOT_SEEN
     return OTHER_DISK if mixed and side.simulated_disks and each.is_latency else ""
 

@@ -7,6 +7,7 @@
     machine   a node that several faults may strike at once
     operator  changes of members and of the leader
     settle    after healing: wait until the cluster serves and its replicas agree
+    lag       the replication lag of each write, from the progress that nodes report
 
 It waits by asyncio and by the clock of the system, so time may be virtual.
 """

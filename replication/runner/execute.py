@@ -24,6 +24,7 @@ from replication.plan.plan import Plan
 from replication.plan.promised import promised
 from replication.protocol import Family
 from replication.runner.faults import Links
+from replication.runner.lag import lag_samples
 from replication.runner.load import Driver, Window, quiet_collector
 from replication.runner.nemesis import Nemesis
 from replication.runner.preload import preload
@@ -363,6 +364,9 @@ class Side:
         history.fdatasync_ns_p50 = account.sync_ns_p50
         history.fdatasync_ns_p99 = account.sync_ns_p99
         history.delays = undisturbed(account.delays, quiet_times(history))
+        history.replication_lag = lag_samples(
+            history.operations, account.progress, history.settle_end_ns
+        )
         history.problems += [
             str(failure)
             for failure in self._system.failures

@@ -206,6 +206,7 @@ class VirtualCluster:
                 for name, status in world.statuses(world.nodes).items()
             },
             delays={} if self._probes is None else self._probes.delays(),
+            progress=world.progress or (),
             sync_ns_p50=durations[len(durations) // 2] if durations else None,
             sync_ns_p99=durations[len(durations) * 99 // 100] if durations else None,
         )

@@ -67,7 +67,7 @@ def simulate(
     so does ``history.problems``. ``watcher`` looks on in place of the invariants, ``traffic`` sees
     every message. A ``recorder`` sees every step as well, and no invariant is watched then. With
     ``load_only`` it ends with the load, nothing is read back. ``closely`` compares the replicas
-    during the load too and probes the one-way delays of messages
+    during the load too, measures replication lag and probes the one-way delays of messages
     (``History.delays``): for reports, not for swarms. A KeyboardInterrupt ends it early:
     ``history.interrupted``.
     """
@@ -86,6 +86,7 @@ def simulate(
             traffic=traffic,
             recorder=recorder,
         )
+        world.progress = [] if closely else None
         probed = closely and world.promises.partial_quorums
         cluster = VirtualCluster(world, Probes(world) if probed else None)
         run = execute(plan, family, cluster, resolved, tell, closely=closely, load_only=load_only)

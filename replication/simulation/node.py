@@ -15,6 +15,7 @@ from replication.errors import Indefinite, Overloaded, Unreachable
 from replication.node.admission import refusal
 from replication.node.clock import ClockFault, FaultyClock
 from replication.node.messages import event_of
+from replication.node.progress import Progress, ReportsProgress, progress_of
 from replication.plan.workload import stream
 from replication.protocol import Core, Effect, Instant, Membership, NodeId, Persist, Request
 from replication.simulation.disk import Disk
@@ -58,6 +59,7 @@ class VirtualNode:
         self._rng = stream(seed, f"host:{name}")
         self._world = world
         self._performer: VirtualPerformer | None = None
+        self._progress: ReportsProgress | None = None
         self._paused_ns = 0
         self._forget()
 
@@ -88,6 +90,7 @@ class VirtualNode:
         membership = Membership(self.name, spec.nodes)
         core = self.core = spec.backend.create(membership, spec.settings, rng)
         self._performer = VirtualPerformer(self)
+        self._progress = None if self._world.progress is None else progress_of(core)
         instant = self.clock.instant(self.timeline.now_ns)
         if self.watcher is not None:
             self.watcher.clock_runs(self.name, self.clock.ppm)
@@ -96,6 +99,7 @@ class VirtualNode:
             if self.watcher is not None:
                 self.watcher.started(self.name, core)
             self._end_turn(core, instant, effects, 0)
+            self._report_progress(everything=True)
         except Exception as error:
             raise CoreFailed(self.name, error) from error
 
@@ -324,12 +328,23 @@ class VirtualNode:
                 effects.insert(behind, released)  # type: ignore[arg-type]
         if effects:
             self._performer.perform(effects, leave_ns)  # type: ignore[union-attr]
+            if self._progress is not None and Persist in map(type, effects):
+                self._report_progress(everything=False)
         wake_ns, before_ns = core.wake_at(), self._wake_ns
         self._wake_ns = wake_ns
         # A timer that is set too early stays: going off for nothing is cheaper than being set anew
         # for every message.
         if self._alarm_ns is None or before_ns is None or wake_ns is None or wake_ns < before_ns:
             self._arm()
+
+    def _report_progress(self, *, everything: bool) -> None:
+        """Record the core's replication progress when the writes of this turn are durable."""
+        if self._progress is not None and (progress := self._progress(everything=everything)):
+            self.after_writes(partial(self._record_progress, progress))
+
+    def _record_progress(self, progress: Sequence[Progress]) -> None:
+        assert self._world.progress is not None, "progress is only requested for recording"
+        self._world.progress.append((self.timeline.now_ns, self.name, progress))
 
     # Time.
 

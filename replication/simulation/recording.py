@@ -23,6 +23,7 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication.errors import OperationError
 from replication.history.steps import Message, Step
 from replication.node.events import event_record
+from replication.node.progress import progress_of
 from replication.protocol import (
     Core,
     Effect,
@@ -156,6 +157,7 @@ class _Recorded:
         self._held: dict[str, tuple[str, ...]] = {}
         self._kept: dict[str, object] = {}
         self.wake_at, self.status, self.contents = core.wake_at, core.status, core.contents
+        self.replication_progress = progress_of(core)
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         return self._step(lambda: self.core.start(now, saved), starts=True)

@@ -10,6 +10,7 @@ from typing import Any
 from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
+from replication.node.progress import Report
 from replication.plan.room import SimulationSettings
 from replication.plan.workload import stream
 from replication.protocol import MILLISECOND_NS, Backend, NodeId, RequestBody, check
@@ -76,6 +77,7 @@ class World:
         self.seed = seed
         self.timeline = Timeline()
         self.events: list[tuple[int, NodeId, event_pb2.Event]] = []
+        self.progress: list[Report] | None = None  # set to a list to record replication progress
         self.network = Network(self.timeline, settings.network, seed)
         self.promises = spec.backend.promises(spec.settings, len(spec.nodes))
         self._check = partial(check, spec.backend, self.promises)

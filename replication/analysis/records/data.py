@@ -179,3 +179,15 @@ class ConvergenceReport:
     differing_at_heal: int | None = None
     differing_at_end: list[str] = field(default_factory=list)
     watched: list[tuple[int, int]] = field(default_factory=list)  # (when, keys that differed)
+
+
+@dataclass(slots=True)
+class ReplicationLag:
+    """Time from a write's acknowledgement until the last replica of its key has stored it."""
+
+    writes: int  # in the sample
+    p50_ms: float
+    p99_ms: float
+    max_ms: float
+    unreplicated_share: float  # of writes that some replica had not stored when the run ended
+    lower_bounds: list[str] = field(default_factory=list)  # percentiles that depend on such writes

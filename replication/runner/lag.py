@@ -1,0 +1,182 @@
+"""Matches acknowledged writes with the progress reports of their replicas (``node.progress``).
+
+The replication lag of a write is the time from its acknowledgement at the client until the last
+replica of its key has durably stored it or a version that supersedes it; 0 if all had it by then.
+A replica that is down counts until it has caught up or is no longer a replica of the key. A write
+that some replica never stores is censored: its lag runs to the end of the run, a lower bound.
+"""
+
+from bisect import bisect_left
+from collections import defaultdict
+from collections.abc import Callable, Iterable, Sequence
+from dataclasses import dataclass, field
+from functools import partial
+from typing import Any, TypeAlias
+
+from replication.history import LagSamples, Operation, Outcome, Phase
+from replication.node.progress import KeyProgress, LogProgress, Progress, Report
+from replication.protocol import NodeId
+from replication.values.versions import VersionVector
+
+SAMPLES_MAX = 5_000  # of more writes, an evenly spaced sample
+
+KeyRange: TypeAlias = tuple[str, str | None] | None
+Contains: TypeAlias = Callable[[Any], bool]  # whether a report includes one particular write
+Arrival: TypeAlias = tuple[int, Progress]
+
+
+@dataclass(slots=True)
+class _Timeline:
+    """The reports of one node about one key or one log, in order of time."""
+
+    node: NodeId
+    times_ns: list[int] = field(default_factory=list)
+    reports: list[Any] = field(default_factory=list)
+    highest: list[int] = field(default_factory=list)  # logs: running maximum of the last index
+    regroupings: list[int] = field(default_factory=list)  # positions where ``replicas`` is new
+
+    def add(self, time_ns: int, progress: Progress) -> None:
+        if not self.reports or self.reports[-1].replicas != progress.replicas:
+            self.regroupings.append(len(self.reports))
+        if isinstance(progress, LogProgress):
+            self.highest.append(max([progress.last_index, *self.highest[-1:]]))
+        self.times_ns.append(time_ns)
+        self.reports.append(progress)
+
+    def first(self, write: Operation, contains: Contains) -> Arrival | None:
+        """Return the first report that contains ``write``."""
+        # The last report before the write may already have its winner under last-write-wins.
+        start = max(0, bisect_left(self.times_ns, write.invoke_ns) - 1)
+        start = max(start, bisect_left(self.highest, write.log_index or 0))
+        for position in range(start, len(self.reports)):
+            if contains(self.reports[position]):
+                return self.times_ns[position], self.reports[position]
+        return None
+
+
+class _Index:
+    """All reports of a run, by key or by log."""
+
+    def __init__(self, reports: Iterable[Report]) -> None:
+        self._keys: dict[str, dict[NodeId, _Timeline]] = defaultdict(dict)
+        self._logs: dict[KeyRange, dict[NodeId, _Timeline]] = defaultdict(dict)
+        self._logs_by_key: dict[str, list[_Timeline]] = {}
+        self._dots: dict[str, tuple[str, int]] = {}  # by write id; of several attempts the last
+        for time_ns, node, batch in reports:
+            for progress in batch:
+                if isinstance(progress, KeyProgress):
+                    timelines = self._keys[progress.key]
+                    if progress.version is not None:
+                        write_id, actor, counter = progress.version
+                        self._dots[write_id] = actor, counter
+                else:
+                    bounds = progress.key_range
+                    timelines = self._logs[bounds and (bounds[0], bounds[1])]
+                if node not in timelines:
+                    timelines[node] = _Timeline(node)
+                timelines[node].add(time_ns, progress)
+
+    def locate(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
+        """Return where ``write`` is to arrive and how to recognize it; None if it is unknown."""
+        return self._in_log(write) if self._logs else self._in_key(write)
+
+    def _in_log(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
+        if write.term is None or write.log_index is None:
+            return None
+        if write.transaction is not None and None not in self._logs:
+            return None  # its position is in the log of its coordinator's shard
+        key = write.key
+        if key not in self._logs_by_key:
+            self._logs_by_key[key] = [
+                timeline
+                for bounds, timelines in self._logs.items()
+                if bounds is None or (bounds[0] <= key and (bounds[1] is None or key < bounds[1]))
+                for timeline in timelines.values()
+            ]
+        return self._logs_by_key[key], partial(_log_contains, write.term, write.log_index)
+
+    def _in_key(self, write: Operation) -> tuple[Sequence[_Timeline], Contains] | None:
+        if write.dot is not None:
+            actor, _, digits = write.dot.rpartition(":")
+            counter = int(digits)
+        elif write.write_id in self._dots:
+            actor, counter = self._dots[write.write_id]
+        else:
+            return None
+        timelines = [*self._keys[write.key].values()]
+
+        def covers(progress: KeyProgress) -> bool:
+            return VersionVector(progress.tops, progress.holes).covers(actor, counter)
+
+        if not any(timeline.reports[-1].timestamp_ns for timeline in timelines):
+            return timelines, covers
+        # Under last-write-wins any later timestamp supersedes the write. A node that has merged the
+        # write holds at least the write's timestamp.
+        merged = filter(None, (timeline.first(write, covers) for timeline in timelines))
+        winners = [report.timestamp_ns for _, report in merged if isinstance(report, KeyProgress)]
+        if not winners:
+            return timelines, covers
+        least_ns = min(winners)
+        return timelines, lambda report: report.timestamp_ns >= least_ns > 0 or covers(report)
+
+
+def _log_contains(term: int, index: int, log: LogProgress) -> bool:
+    if log.last_index < index or log.term < term:
+        return False
+    terms = [started for started, first in log.term_starts if first <= index]
+    return not terms or terms[-1] == term
+
+
+def _replicated_ns(
+    write: Operation, timelines: Sequence[_Timeline], contains: Contains
+) -> int | None:
+    """Return when the last replica stored ``write``, None if some replica never did."""
+    arrivals: dict[NodeId, Arrival] = {}
+    for timeline in timelines:
+        arrival = timeline.first(write, contains)
+        if arrival and (timeline.node not in arrivals or arrival[0] < arrivals[timeline.node][0]):
+            arrivals[timeline.node] = arrival
+    if not arrivals:
+        return None
+    first_ns, first = min(arrivals.values(), key=lambda arrival: arrival[0])
+    done_ns = {node: arrivals[node][0] for node in first.replicas if node in arrivals}
+    # A replica that is removed from the key's replicas no longer needs the write.
+    for timeline in timelines:
+        for position in timeline.regroupings:
+            time_ns, report = timeline.times_ns[position], timeline.reports[position]
+            if time_ns > first_ns and contains(report):
+                for node in first.replicas:
+                    if node not in report.replicas:
+                        done_ns[node] = min(time_ns, done_ns.get(node, time_ns))
+    return max(done_ns.values(), default=first_ns) if len(done_ns) == len(first.replicas) else None
+
+
+def lag_samples(
+    operations: Iterable[Operation], reports: Sequence[Report], end_ns: int
+) -> LagSamples:
+    """Return the replication lag of the acknowledged writes of the load.
+
+    ``reports`` are in order of time for each node, and cover the run up to ``end_ns``.
+    """
+    samples = LagSamples()
+    if not reports:
+        return samples
+    index = _Index(reports)
+    writes = [
+        operation
+        for operation in operations
+        if operation.kind.is_write
+        and operation.outcome is Outcome.OK
+        and operation.phase is Phase.LOAD
+    ]
+    for write in writes[:: 1 + len(writes) // SAMPLES_MAX]:
+        located = index.locate(write)
+        if located is None:
+            continue
+        assert write.complete_ns is not None, "an acknowledged write has completed"
+        replicated_ns = _replicated_ns(write, *located)
+        if replicated_ns is None:
+            samples.censored_ns.append(max(0, end_ns - write.complete_ns))
+        else:
+            samples.complete_ns.append(max(0, replicated_ns - write.complete_ns))
+    return samples

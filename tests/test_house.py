@@ -113,7 +113,8 @@ def test_pure_rooms_touch_no_clock_no_chance_no_network(place: str) -> None:
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
 def test_families_know_the_seam_and_nothing_else(family: str, other: str) -> None:
     databases = ("engines.engine", "engines.transaction", "engines.open_transactions")
-    seam = ("protocol", "promises", "errors", *databases, "v1", "node.messages", "values")
+    node = ("node.messages", "node.progress")
+    seam = ("protocol", "promises", "errors", *databases, "v1", *node, "values")
     allowed = tuple(f"replication.{each}" for each in seam)
     for path in modules(family):
         for module, _ in imported(path):

@@ -85,5 +85,6 @@ def test_every_path_that_a_message_may_name_is_known() -> None:
 def test_the_measures_are_listed_with_what_they_mean() -> None:
     told = CliRunner().invoke(main, ["settings", "measures"]).output
     assert all(f"\n{each.name} " in told and each.label in told for each in MEASURES)
-    assert suggest_measure("lag") == "; `replication settings measures` lists them"
+    assert suggest_measure("lag") == "; did you mean 'replication-lag-p50'?"
+    assert suggest_measure("zzz") == "; `replication settings measures` lists them"
     assert suggest_measure("p99") == "; did you mean 'write-p99'?"

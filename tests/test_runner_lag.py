@@ -80,6 +80,7 @@ def delay(backend: str) -> dict[str, Any]:
     return {"kind": "delay", "at": "100ms", "target": target(backend), "delay": "100ms"}
 
 
+# Above 80/s Raft's 16 messages in flight no longer cover the round trip, and entries queue.
 @pytest.mark.long
 @pytest.mark.parametrize("rate", [20, 80])
 @pytest.mark.parametrize("system", SYSTEMS)
@@ -160,6 +161,7 @@ def test_a_removed_replica_counts_until_its_removal() -> None:
     writes = [write(term=1, log_index=7)]
     assert lag_samples(writes, reports[:1], 100) == LagSamples([], [90])
     assert lag_samples(writes, reports, 100) == LagSamples([40], [])
+    assert lag_samples(writes, reports, 30) == LagSamples([], [20])
 
 
 def test_a_concurrent_version_is_no_successor_unless_it_wins_by_timestamp() -> None:

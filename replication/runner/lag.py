@@ -3,7 +3,7 @@
 The replication lag of a write is the time from its acknowledgement at the client until the last
 replica of its key has durably stored it or a version that supersedes it; 0 if all had it by then.
 A replica that is down counts until it has caught up or is no longer a replica of the key. A write
-that some replica never stores is censored: its lag runs to the end of the run, a lower bound.
+that some replica never stores is censored: its lag runs to the end of settling, a lower bound.
 """
 
 from bisect import bisect_left
@@ -156,7 +156,8 @@ def lag_samples(
 ) -> LagSamples:
     """Return the replication lag of the acknowledged writes of the load.
 
-    ``reports`` are in order of time for each node, and cover the run up to ``end_ns``.
+    ``reports`` are in order of time for each node. Those after ``end_ns``, the end of settling,
+    don't count: the final reads trigger read repair that the workload would not have.
     """
     samples = LagSamples()
     if not reports:
@@ -175,7 +176,7 @@ def lag_samples(
             continue
         assert write.complete_ns is not None, "an acknowledged write has completed"
         replicated_ns = _replicated_ns(write, *located)
-        if replicated_ns is None:
+        if replicated_ns is None or replicated_ns > end_ns:
             samples.censored_ns.append(max(0, end_ns - write.complete_ns))
         else:
             samples.complete_ns.append(max(0, replicated_ns - write.complete_ns))

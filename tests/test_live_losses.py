@@ -87,7 +87,8 @@ def test_the_checks_count_the_same() -> None:
     history.workload = "set"
     live = told(8000, scenario="shopping-cart")
     lost = events(live["leaderless"], "write_lost")
-    assert ledger(View(history)).lost_count == len(lost) > 0
+    assert ledger(View(history)).lww_discarded_count == len(lost) > 0
+    assert all(event["discarded"] for event in lost)
 
 
 @pytest.mark.parametrize(

@@ -9,7 +9,7 @@ The kinds are disjoint. ``checks.durability`` and ``checks.conflicts`` find the 
 public functions through ``View.once``; they return operations in order of acknowledgement.
 """
 
-from bisect import bisect_right
+from bisect import bisect_left, bisect_right
 from collections.abc import Callable
 from dataclasses import dataclass
 from itertools import accumulate
@@ -116,29 +116,36 @@ def _races(view: View) -> Callable[[Operation], bool]:
     """Return a test of whether a write overlapped a surviving read-modify-write of its key.
 
     That is the only way to lose an update on a single node, so any other loss is due to
-    replication.
+    replication. Writes on different sides of a partition conflict whenever they are made, so they
+    do not count as a race.
     """
     starts: dict[str, list[int]] = {}
     latest_ends: dict[str, list[int]] = {}
+    spans_by_key: dict[str, list[tuple[int, int, int]]] = {}  # start, end, operation index
     for key, operations in view.by_key.items():
         kept = {version.write_id for version in view.final_versions(key) or ()}
         surviving = kept | conflicts.built_upon(view, kept)
         last_read_ns: dict[str, int] = {}
-        spans = []
+        spans = spans_by_key[key] = []
         for operation in operations:
             if operation.write_id in surviving:
                 start_ns = last_read_ns.get(operation.client, operation.invoke_ns)
                 effective_ns = view.effective_end_ns(operation.write_id or "")
-                spans.append((start_ns, effective_ns or end_ns(operation)))
+                spans.append((start_ns, effective_ns or end_ns(operation), operation.index))
             elif not operation.kind.is_write and operation.outcome is Outcome.OK:
                 last_read_ns[operation.client] = operation.invoke_ns
         spans.sort()
-        starts[key] = [start_ns for start_ns, _ in spans]
-        latest_ends[key] = list(accumulate((until_ns for _, until_ns in spans), max))
+        starts[key] = [span[0] for span in spans]
+        latest_ends[key] = list(accumulate((span[1] for span in spans), max))
 
     def overlaps(write: Operation) -> bool:
-        started = bisect_right(starts[write.key], end_ns(write))
-        return started > 0 and latest_ends[write.key][started - 1] >= write.invoke_ns
+        first = bisect_left(latest_ends[write.key], write.invoke_ns)
+        last = bisect_right(starts[write.key], end_ns(write))
+        return any(
+            until_ns >= write.invoke_ns
+            and not conflicts.partitioned(view, write, view.by_index[index])
+            for _, until_ns, index in spans_by_key[write.key][first:last]
+        )
 
     return overlaps
 

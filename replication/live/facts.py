@@ -183,7 +183,9 @@ class Facts:
     def _lose(self, time_ns: int, write: Operation) -> None:
         """Tell of a lost write: its client still has the receipt."""
         value = "" if write.kind is OperationKind.DELETE else self._value(write.write_id or "")
-        words = f"was told ok for {value}, and it is gone"
+        discarded = self._losses.is_discarded(write)
+        fate = "last-write-wins discarded it" if discarded else "it is gone"
+        words = f"was told ok for {value}, and {fate}"
         self.tell(
             "event",
             time_ns,
@@ -193,12 +195,15 @@ class Facts:
             words=words if value else "was told ok for a delete, and the value is back",
             value=value,
             since=write.complete_ns,
+            discarded=discarded,
         )
 
     def events(self, events: Iterable[NodeEvent]) -> None:
         """Tell what nodes have told."""
         for event in events:
             kind, fields = event.name, event.fields
+            if kind == "version_dropped":
+                self._losses.outranked(event)
             if kind == "role_changed":
                 role, term, leader = fields["role"], fields["term"], fields["leader"] or ""
                 self._change(event.time_ns, event.node, role, term, leader)

@@ -58,6 +58,8 @@ class Losses:
         self._one_leader = promises.has_leader
         # Then only a write that had read another one replaces it.
         self._by_reading = promises.keeps_siblings or (updates and not promises.one_order)
+        self._by_timestamp = not (promises.one_order or promises.keeps_siblings)
+        self._outranked: set[str] = set()  # writes that a node dropped for a higher timestamp
         self._keys: dict[str, _Key] = {}
         self._lost: set[str] = set()
         self._leader: tuple[int, NodeId] = (0, "")  # the latest, with its term
@@ -122,6 +124,20 @@ class Losses:
                 self._lost.add(write_id)
                 key.open.pop(write_id, None)
                 yield write
+
+    def outranked(self, event: NodeEvent) -> None:
+        """Record a ``version_dropped`` event."""
+        self._outranked.add(event.fields["dropped"]["write_id"])
+
+    def is_discarded(self, write: Operation) -> bool:
+        """Return whether a write that is gone lost a conflict under last-write-wins."""
+        if not self._by_timestamp:
+            return False
+        key = self._keys[write.key]
+        versions = {version for held in key.held.values() for version in held}
+        ends = [key.effective_end_ns(version) for version in versions]
+        has_rival = any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
+        return has_rival or write.write_id in self._outranked
 
     def judge(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
         """Yield each write that turns out to be lost, with the time."""

@@ -92,7 +92,13 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
         yield "No operation was measured."
     elif not ledger.pair_count and not ledger.sibling_sets and not ledger.vanished_count:
         yield "No concurrent versions were seen."
+    losses = {
+        "lost writes": ledger.lost_count or 0,
+        "lost updates": ledger.lost_update_count or 0,
+        "discarded by last-write-wins": ledger.lww_discarded_count or 0,
+    }
     for words, counts in (
+        ("Data loss by kind", losses),
         ("Acknowledged writes replaced unseen", ledger.vanished_by_cause),
         ("How the sibling sets ended", ledger.ended),
         ("Who resolved them by a write", ledger.resolvers),

@@ -26,8 +26,8 @@ from replication.report.model import Cell, Row, Section
 
 _ABOUT = {
     Subject.CLIENTS: "Latency counts from the intended start: waiting for a slow cluster is in it.",
-    Subject.DATA: "A write that was replaced unseen was acknowledged, and whoever replaced it had "
-    "not read it. It is not lost where a put may replace what it has not read.",
+    Subject.DATA: "A lost write was dropped by the store; the count is a lower bound. "
+    "A lost update was overwritten by another client, which also happens on a single node.",
     Subject.FAILOVER: "Times count from the moment at which the fault was in force. Of several "
     "faults the longest.",
     Subject.COST: "Of all nodes together.",

@@ -164,7 +164,7 @@ def cause(view: View, write: Operation, winner: str | None) -> str:
         return "unexplained"
     if end_ns(other) < write.invoke_ns:
         return "clock skew"  # the winner was older in real time, or its clock was ahead
-    if _cut_off(view, write, other):
+    if partitioned(view, write, other):
         return "written across a partition"
     return UNREAD if other.invoke_ns > end_ns(write) else "concurrent"
 
@@ -180,7 +180,7 @@ def _ties(view: View) -> set[str]:
     return {write_id for write_id, tie in found.items() if tie}
 
 
-def _cut_off(view: View, write: Operation, other: Operation) -> bool:
+def partitioned(view: View, write: Operation, other: Operation) -> bool:
     """Return whether a partition separated the two coordinators during both writes."""
     for window in view.faults:
         one, two = (

@@ -19,7 +19,8 @@ export function drawLoss(section, lost, past, sums) {
   section.classList.toggle("past", past.length > 0 && !lost.length);
   if (lost.length) told.append(part("", receipt(lost)), part("reads", past.length ? reads : ""));
   else if (past.length) told.append(part("", `${past.at(-1).n} ${past.at(-1).brief}`));
-  box.replaceChildren(part("count", lost.length ? `✕ ${lost.length} LOST` : past.length ? reads : "Nothing lost"), told);
+  const kind = lost.every(write => write.discarded) ? "DISCARDED" : "LOST"; // by last-write-wins
+  box.replaceChildren(part("count", lost.length ? `✕ ${lost.length} ${kind}` : past.length ? reads : "Nothing lost"), told);
 }
 
 function drawMoney(section, box, sums) { // what clients found in all accounts together

@@ -1,0 +1,139 @@
+"""Recounts from history.jsonl that share no code with ``replication.analysis``.
+
+They use other evidence than the product does where possible: log positions instead of reads and
+node events, and the stored values instead of write lineage.
+"""
+
+import json
+from collections import Counter
+from dataclasses import dataclass
+from pathlib import Path
+from typing import Any
+
+Record = dict[str, Any]
+
+
+@dataclass
+class Recorded:
+    """The records of one history.jsonl."""
+
+    header: Record
+    operations: list[Record]
+    faults: list[Record]
+
+    @property
+    def acknowledged(self) -> list[Record]:
+        """The acknowledged writes."""
+        return [op for op in self.operations if op["kind"] != "get" and op["outcome"] == "ok"]
+
+    @property
+    def final_versions(self) -> dict[str, list[Record]]:
+        """The versions that the final reads returned, by key."""
+        reads = (op for op in self.operations if op["phase"] == "final" and op["outcome"] == "ok")
+        return {read["key"]: read.get("seen", []) for read in reads}
+
+
+def read_records(path: Path) -> Recorded:
+    header, *records = map(json.loads, path.read_text().splitlines())
+    return Recorded(
+        header,
+        [record for record in records if record["type"] == "operation"],
+        [record for record in records if record["type"] == "fault"],
+    )
+
+
+def lost_writes(run: Recorded) -> set[str]:
+    """Return the acknowledged writes whose log position a later term reused (Raft §5.3).
+
+    Every term begins with one entry that no client wrote. Without a log, a write is lost if its
+    key ends empty.
+    """
+    first_index: dict[int, int] = {}
+    for op in run.operations:
+        if op["outcome"] == "ok" and "term" in op and "log_index" in op:
+            # A read reports the last entry applied; a write follows at least the term's first one.
+            index = op["log_index"] - (op["kind"] != "get")
+            first_index[op["term"]] = min(index, first_index.get(op["term"], index))
+    finals = run.final_versions
+    return {
+        write["write_id"]
+        for write in run.acknowledged
+        if finals.get(write["key"]) == []
+        or any(
+            term > write["term"] and index <= write["log_index"]
+            for term, index in first_index.items()
+        )
+    }
+
+
+def lost_increments(run: Recorded) -> int:
+    """Return the acknowledged increments minus the final counters."""
+    increments = Counter(write["key"] for write in run.acknowledged)
+    finals = run.final_versions
+    return sum(
+        max(0, count - max((int(version["value"]) for version in finals[key]), default=0))
+        for key, count in increments.items()
+    )
+
+
+def lost_elements(run: Recorded) -> list[Record]:
+    """Return the acknowledged additions whose element is not in the final set."""
+    final = _final_elements(run)
+    return [write for write in run.acknowledged if _element(write) not in final]
+
+
+def lost_updates(run: Recorded) -> int:
+    """Return the acknowledged updates that are missing because clients overwrote each other."""
+    if run.header["workload"] == "counter":
+        writes = [op for op in run.operations if op["kind"] != "get"]
+        assert all(write["outcome"] != "unknown" for write in writes), "the recount is not exact"
+        return lost_increments(run) - len(lost_writes(run))
+    rolled_back = lost_writes(run)
+    missing = [write for write in lost_elements(run) if write["write_id"] not in rolled_back]
+    if run.header["promises"]["one_order"]:
+        return len(missing)
+    return sum(_raced(run, write) for write in missing)
+
+
+def lww_discarded(run: Recorded) -> int:
+    """Return the elements missing from a last-write-wins store that no client race explains."""
+    return len(lost_elements(run)) - len(lost_writes(run)) - lost_updates(run)
+
+
+def _raced(run: Recorded, write: Record) -> bool:
+    """Return whether ``write`` fell between the read and the write of a surviving addition."""
+    final = _final_elements(run)
+    read_ns: dict[str, int] = {}
+    for op in run.operations:
+        if op["key"] != write["key"]:
+            continue
+        if op["kind"] == "get":
+            read_ns[op["client"]] = op["invoke_ns"]
+        elif (
+            _element(op) in final
+            and read_ns[op["client"]] <= write["complete_ns"]
+            and write["invoke_ns"] <= op["complete_ns"]
+            and not _partitioned(run, write, op)
+        ):
+            return True
+    return False
+
+
+def _partitioned(run: Recorded, *writes: Record) -> bool:
+    """Return whether the writes began during one partition, at nodes on different sides."""
+    nodes = {write.get("node") for write in writes}
+    return None not in nodes and any(
+        fault["sides"]
+        and all(fault["injected_ns"] <= op["invoke_ns"] <= fault["healed_ns"] for op in writes)
+        and not any(nodes <= set(side) for side in fault["sides"])
+        for fault in run.faults
+    )
+
+
+def _element(write: Record) -> str:
+    return str(write["write_id"]).replace(":", "-")
+
+
+def _final_elements(run: Recorded) -> set[str]:
+    versions = (version for seen in run.final_versions.values() for version in seen)
+    return {element for version in versions for element in version["value"].split(",")}

@@ -1,0 +1,89 @@
+"""Lost writes whose key was overwritten later, proven from client operations alone."""
+
+from dataclasses import replace
+
+import pytest
+
+from replication.analysis.checks.durability import lost_writes
+from replication.analysis.view import View
+from replication.history import History
+from replication.plan.load import load_scenario
+from replication.plan.scenario import make_plan
+from replication.protocol import Family
+from replication.simulation.execute import simulate
+from tests.support.histories import REGISTER, Script
+
+
+def lost_ids(history: History) -> set[str | None]:
+    return {write.write_id for write in lost_writes(View(history))}
+
+
+def failover(*, reader: str = "n2", read_at_ms: float = 40) -> Script:
+    """Return a history in which n1 acknowledges c1:2 and c1:3, and n2 later overwrites both."""
+    script = Script()
+    old = script.write("c1", "a", 0, 1, node="n1")
+    script.write("c1", "a", 10, 11, node="n1")
+    script.write("c1", "b", 12, 13, node="n1")
+    script.final("c", script.write("c2", "c", 30, 31, node="n2"))
+    script.read("c3", "a", read_at_ms, read_at_ms + 1, old, node=reader)
+    script.final("a", script.write("c2", "a", 50, 51, node="n2"))
+    script.final("b", script.write("c2", "b", 60, 61, node="n2"))
+    return script
+
+
+def test_a_write_missed_by_the_new_leader_is_lost_with_the_rest_of_its_tenure() -> None:
+    assert lost_ids(failover().history) == {"c1:2", "c1:3"}
+
+
+def test_a_stale_read_at_a_follower_proves_no_loss() -> None:
+    assert lost_ids(failover(reader="n3").history) == set()
+    assert lost_ids(failover(read_at_ms=20).history) == set(), "n2 did not lead yet"
+
+
+def test_a_stale_read_at_a_deposed_leader_proves_no_loss() -> None:
+    script = Script()
+    old = script.write("c1", "a", 0, 1, node="n1")
+    script.write("c2", "a", 10, 11, node="n2")
+    script.read("c1", "a", 20, 21, old, node="n1")
+    script.write("c1", "b", 30, 31, node="n1")
+    script.final("a", script.write("c2", "a", 50, 51, node="n2"))
+    script.final("b")
+    assert lost_ids(script.history) == {"c1:2"}
+
+
+def test_a_write_that_the_new_leader_returns_later_is_not_lost() -> None:
+    script = failover()
+    script.read("c3", "a", 45, 46, "c1:2", node="n2")
+    assert lost_ids(script.history) == set()
+
+
+def test_a_restart_or_a_role_change_ends_the_lost_suffix() -> None:
+    restarted, reelected = failover(), failover()
+    restarted.fault("kill", ["n1"], 11.2, 11.8)
+    reelected.role(11.5, "n1", "leader", 3)
+    assert lost_ids(restarted.history) == lost_ids(reelected.history) == {"c1:2"}
+
+
+def test_nothing_is_inferred_where_followers_forward_writes() -> None:
+    history = failover().history
+    history.promises = replace(REGISTER, forwards=True)
+    assert lost_ids(history) == set()
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("keys", [30, 300])
+def test_clients_alone_reveal_nearly_all_that_the_nodes_report(keys: int) -> None:
+    """A real database reports neither truncations nor log positions."""
+    settings = ["run.duration=6s", "fault[1].at=1s", f"workload.keys.count={keys}", "moment=[]"]
+    plan = make_plan(load_scenario("split-brain:fencing-off", settings), 1)
+    history = simulate(plan, Family.LEADER).history
+    truncations = [event for event in history.events if event.name == "log_truncated"]
+    truncated = {write_id for event in truncations for write_id in event.fields["write_ids"]}
+    truth = lost_ids(history)
+    assert truth <= truncated
+    history.events = [event for event in history.events if event.name == "role_changed"]
+    for operation in history.operations:
+        operation.term = operation.log_index = None
+    inferred = lost_ids(history)
+    assert inferred <= truth
+    assert len(inferred) > 0.8 * len(truth) > 0

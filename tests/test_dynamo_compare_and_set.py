@@ -355,7 +355,10 @@ CONTENDED: dict[str, Any] = {
 def contended(seed: int, core: str = "dynamo") -> History:
     """Return what clients saw of a seed in which all work on one key."""
     raw = {**CONTENDED, "cluster": {"leaderless": core}}
-    settings = {"versions": ["dvv", "dvv", "version_vector", "lww", "hlc"]}
+    settings = {
+        "versions": ["dvv", "dvv", "version_vector", "lww", "hlc"],
+        "retransmit": ["50ms", "0s"],  # without it, more outcomes are unknown
+    }
     raw["swarm"] = {**CONTENDED["swarm"], "leaderless": {core.rpartition(":")[2]: settings}}
     simulated = simulate_seed(raw, "contended", seed, LEADERLESS)
     assert not simulated.history.problems, simulated.history.problems
@@ -406,7 +409,7 @@ def test_a_swarm_finds_who_answers_before_plain_reads_can_see_it() -> None:
     }
     early = "tests.support.planted_dynamo:answers_once_it_is_chosen"
     found = [
-        next(iter(swarm({**raw, "cluster": {"leaderless": core}}, "early", [(17, LEADERLESS)])))
+        next(iter(swarm({**raw, "cluster": {"leaderless": core}}, "early", [(39, LEADERLESS)])))
         for core in (early, "dynamo")
     ]
     assert [each.failure and each.failure.check for each in found] == ["freshness", None]

@@ -278,7 +278,9 @@ def test_answer_after_the_deadline_is_not_a_second_reply() -> None:
     cluster = Cluster()
     number = cluster.send(FIRST, get(KEY))
     held_back, cluster.queue = cluster.queue, []
+    cluster.isolate(FIRST)
     cluster.run(600 * MS)
+    cluster.heal()
     cluster.queue += held_back
     cluster.deliver()
     assert cluster.replies[number] == QuorumTimeout(1, 2)

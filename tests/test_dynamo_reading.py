@@ -15,7 +15,7 @@ from replication.v1 import storage_pb2
 from tests.support.dynamo_cluster import MS, SECOND, Cluster, get, name_of, put
 
 KEY = "acorn"
-ALONE = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0)
+ALONE = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, retransmit_ns=0)
 BLOCKING = replace(ALONE, read_repair=ReadRepair.BLOCKING)
 DIGEST = replace(ALONE, read_fanout=Fanout.DIGEST)
 

@@ -53,7 +53,8 @@ class _Round:
     deadline_ns: int
     replicas: tuple[NodeId, ...] = ()  # the acceptors of this attempt
     phase: _Phase = _Phase.WAIT
-    due_ns: int = 0  # of the next attempt, in WAIT
+    due_ns: int = 0  # of the next attempt in WAIT, otherwise of the next retransmission
+    request: dynamo_pb2.Paxos | None = None  # of this phase
     attempts: int = 0
     number: int = 0  # of this attempt
     ballot: Rank = NO_BALLOT
@@ -124,14 +125,15 @@ class Proposers:
             if now_ns >= round_.deadline_ns:
                 del self._rounds[number]
                 self._expire(round_)
+            elif now_ns >= round_.due_ns:
+                self._node.counters["retransmissions"] += self._send(now_ns, round_)
 
     def wake_at(self) -> int | None:
         """Return when ``wake`` next has something to do."""
         if not self._waiting and not self._rounds:
             return None
-        times = [min(round_.due_ns, round_.deadline_ns) for round_ in self._waiting]
-        times += [round_.deadline_ns for round_ in self._rounds.values()]
-        return min(times, default=None)
+        rounds = (*self._waiting, *self._rounds.values())
+        return min(min(round_.due_ns, round_.deadline_ns) for round_ in rounds)
 
     def _expire(self, round_: _Round) -> None:
         if round_.proposed != NO_BALLOT or isinstance(round_.body, storage_pb2.GetRequest):
@@ -191,10 +193,25 @@ class Proposers:
 
     def _ask(self, now: Instant, round_: _Round, message: dynamo_pb2.Paxos) -> None:
         message.number, message.key = round_.number, round_.body.key
-        for replica in round_.replicas:
-            if replica != self._node.name:
-                self._node.outbox.send(replica, dynamo_pb2.DynamoMessage(paxos=message))
+        round_.request = message
+        self._send(now.monotonic_ns, round_)
         self._take(now, self._node.name, self._acceptors.answer(message))
+
+    def _send(self, now_ns: int, round_: _Round) -> int:
+        """Send this phase's request to the acceptors that have not answered; return how many.
+
+        An acceptor refuses a prepare that it has granted before, so a lost promise costs a ballot.
+        """
+        node = self._node
+        answered = (node.name, *round_.granted, *round_.refused)
+        silent = [replica for replica in round_.replicas if replica not in answered]
+        for replica in silent:
+            node.outbox.send(replica, dynamo_pb2.DynamoMessage(paxos=round_.request))
+        round_.due_ns = round_.deadline_ns
+        if node.settings.retransmit_ns and silent and node.may_work_in_the_background():
+            round_trip_ns = min(node.replica_times.shortest_ns(now_ns, peer) for peer in silent)
+            round_.due_ns = now_ns + max(node.settings.retransmit_ns, 2 * round_trip_ns)
+        return len(silent)
 
     # Messages.
 

@@ -170,7 +170,8 @@ class Forwarder:
     """Forwards operations to a replica of their key, and coordinates those of other nodes.
 
     The replica's answer is relayed as it is, so ``Served.node`` names the node that really served.
-    An operation is forwarded only once: another coordinator would give a write a second dot.
+    An operation is forwarded to one replica only: another coordinator would give a write a second
+    dot. A retransmission to the same replica gets the same reply.
     """
 
     def __init__(self, node: Node, coordinator: Coordinator) -> None:
@@ -187,7 +188,7 @@ class Forwarder:
         primaries: tuple[NodeId, ...],
         deadline_ns: int,
     ) -> None:
-        """Send the operation to the first of its key's ``primaries`` that seems alive.
+        """Send the operation to the first of its key's ``primaries`` that is alive and not slow.
 
         That node judges whether enough others are. The operation is refused here only if no primary
         has been heard of since this node started, and no other node may stand in. In a very large
@@ -215,16 +216,20 @@ class Forwarder:
         if alive[0] == node.name:
             self._coordinator.perform(now, request_id, body, deadline_ns)
             return
+        now_ns = now.monotonic_ns
+        fast = node.replica_times.without_slow(now_ns, alive)
+        target = node.coordinator_times.without_slow(now_ns, fast)[0]
         budget_ns = self._budget_ns(now, body, deadline_ns)
-        forwarded = PendingForward(request_id, needed, alive[0])
-        number = node.pending.add(forwarded, now.monotonic_ns + budget_ns, self._expire)
+        forwarded = PendingForward(request_id, needed, target, now_ns)
+        number = node.pending.add(forwarded, now_ns + budget_ns, self._expire)
+        node.start_retransmit_timer(now_ns, number)
         node.counters["forwarded"] += 1
         # The coordinator gives up a little sooner, so that its own answer arrives in time.
-        message = dynamo_pb2.Forward(
-            number=number, budget_ns=budget_ns * 9 // 10, life=node.lives[alive[0]]
+        message = forwarded.message = dynamo_pb2.Forward(
+            number=number, budget_ns=budget_ns * 9 // 10, life=node.lives[target]
         )
         getattr(message, FIELDS[type(body)]).CopyFrom(body)
-        node.outbox.question(alive[0], body.ByteSize()).forwards.append(message)
+        node.outbox.question(target, body.ByteSize()).forwards.append(message)
 
     def heard(self, now: Instant, peer: NodeId) -> None:
         """Forward what waited for a message from ``peer``."""
@@ -268,7 +273,7 @@ class Forwarder:
         return min(timeout_ns, deadline_ns - now.monotonic_ns)
 
     def take(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forward) -> None:
-        """Coordinate an operation for ``sender``, at most once.
+        """Coordinate an operation for ``sender``, a write at most once.
 
         A message to an earlier life of this node is ignored: that life may have coordinated it
         already, or have answered that nothing was done.
@@ -276,9 +281,15 @@ class Forwarder:
         if message.life != self._node.life:
             return
         life = (sender, message.number // NUMBERS_PER_LIFE)
-        if not self._taken.setdefault(life, Once()).take(message.number):
-            return
         origin = (sender, message.number)
+        if not self._taken.setdefault(life, Once()).take(message.number):
+            replies = self._node.forward_replies
+            if origin not in replies:
+                return  # still in progress, or very old
+            if (reply := replies[origin]) is not None:
+                self._node.outbox.batch(sender, reply.ByteSize()).forwarded.append(reply)
+                return
+            del replies[origin]  # a read: its reply may be large, so it is redone and not kept
         kind = message.WhichOneof("request")
         assert kind is not None, "the nodes of a cluster run the same code"
         body: Forwardable = getattr(message, kind)
@@ -294,11 +305,12 @@ class Forwarder:
         known = replica == self._node.name or replica in self._node.lives
         return known and self._node.alive(replica)
 
-    def relay(self, sender: NodeId, message: dynamo_pb2.Forwarded) -> None:
+    def relay(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forwarded) -> None:
         """Pass the coordinator's answer on to the client."""
         pending = self._node.pending.get(message.number)
         if isinstance(pending, PendingForward) and pending.coordinator == sender:
             self._node.pending.remove(message.number)
+            self._node.coordinator_times.record(now.monotonic_ns, sender, pending.began_ns)
             self._node.outbox.reply(pending.request_id, result_of(message))
 
     def _expire(self, now: Instant, item: PendingForward) -> None:

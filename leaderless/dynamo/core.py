@@ -1,5 +1,6 @@
 """One Dynamo-style node as a pure state machine: it hands each input to the part concerned."""
 
+from collections import deque
 from collections.abc import Iterable
 from functools import lru_cache
 from random import Random
@@ -17,9 +18,16 @@ from leaderless.dynamo.membership import Rings
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.node import Node, Outbox
 from leaderless.dynamo.paxos import Acceptors
-from leaderless.dynamo.quorum import PendingHint, PendingLeftover, PendingTable, PendingWrite
+from leaderless.dynamo.quorum import (
+    PendingHint,
+    PendingLeftover,
+    PendingRead,
+    PendingTable,
+    PendingWrite,
+)
 from leaderless.dynamo.reads import digest_of
 from leaderless.dynamo.replica import STAND_IN_SPACE, Replica
+from leaderless.dynamo.retransmission import Retransmitter
 from leaderless.dynamo.ring import claim, make_ring
 from leaderless.dynamo.settings import CompareAndSet, DynamoSettings
 from leaderless.dynamo.tombstones import Tombstones
@@ -46,8 +54,10 @@ from replication.v1 import control_pb2, event_pb2
 from replication.values.versions import decode, versioning
 
 META = "meta"
+REFUSED_HINTS_MAX = 256  # remembered to recognise retransmissions
 PEERS_MAX = 4_096  # cached: the nodes of a large cluster say nearly the same of all others
-Part: TypeAlias = Handoff | Rings | Proposers | Tombstones | Leftovers  # has work of its own
+# A component with timers of its own.
+Part: TypeAlias = Handoff | Rings | Proposers | Tombstones | Leftovers | Retransmitter
 
 
 class DynamoCore:
@@ -59,6 +69,7 @@ class DynamoCore:
         self._rng = rng
         # The keys that the last flush wrote, as a replica and as a fallback node.
         self._flushed: tuple[Iterable[str], Iterable[str]] = ((), ())
+        self._refused_hints: deque[tuple[NodeId, int]] = deque(maxlen=REFUSED_HINTS_MAX)
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """Start from the saved state, if there is any.
@@ -114,7 +125,7 @@ class DynamoCore:
         self._rings.load(now, saved, initial)
         parts: tuple[Part | None, ...] = (
             *(self._handoff, self._rings, self._proposers),
-            *(self._tombstones, self._leftovers),
+            *(self._tombstones, self._leftovers, Retransmitter(self._node)),
         )
         self._parts = [part for part in parts if part is not None]
         self._node.observe(event_pb2.RoleChanged(role=event_pb2.ROLE_REPLICA))
@@ -281,6 +292,14 @@ class DynamoCore:
         self._leftovers.ring_changed()
         self._tombstones.ring_changed(now)
 
+    def _take_store(self, now: Instant, sender: NodeId, store: dynamo_pb2.Store) -> None:
+        if store.hint_for and (sender, store.number) in self._refused_hints:
+            return  # retransmitted: the refusal is reported once
+        if self._store(now, store):
+            self._node.outbox.batch(sender).stored.append(store.number)
+        else:
+            self._refused_hints.append((sender, store.number))
+
     def _store(self, now: Instant, store: dynamo_pb2.Store) -> bool:
         """Take a write; return False if there is no room to keep it for another node."""
         siblings = decode(store.siblings)
@@ -304,13 +323,17 @@ class DynamoCore:
     def _stored(self, now: Instant, sender: NodeId, number: int) -> None:
         match self._node.pending.get(number):
             case PendingWrite() as write:
+                self._node.replica_times.record(now.monotonic_ns, sender, write.began_ns)
                 self._coordinator.writes.stored(sender, number, write)
             case PendingHint() as hint:
                 self._handoff.confirmed(now, sender, number, hint)
 
     def _loaded(self, now: Instant, sender: NodeId, loaded: dynamo_pb2.Loaded) -> None:
         reads = self._coordinator.reads
-        match self._node.pending.get(loaded.number):
+        pending = self._node.pending.get(loaded.number)
+        if isinstance(pending, PendingRead) and sender != pending.hedged:
+            self._node.replica_times.record(now.monotonic_ns, sender, pending.began_ns)
+        match pending:
             case PendingLeftover() as leftover:
                 self._leftovers.loaded(now, sender, loaded, leftover)
             case _ if loaded.digest:
@@ -343,8 +366,7 @@ class DynamoCore:
                     continue
                 case "stores":
                     for store in items:
-                        if self._store(now, store):
-                            self._node.outbox.batch(sender).stored.append(store.number)
+                        self._take_store(now, sender, store)
                 case "stored":
                     for number in items:
                         self._stored(now, sender, number)
@@ -368,7 +390,7 @@ class DynamoCore:
                         self._forwarder.take(now, sender, forward)
                 case "forwarded":
                     for forwarded in items:
-                        self._forwarder.relay(sender, forwarded)
+                        self._forwarder.relay(now, sender, forwarded)
                 case "purges":
                     for question in items:
                         self._tombstones.asked(now, sender, question)

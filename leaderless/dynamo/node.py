@@ -1,14 +1,16 @@
 """What the parts of one node share, and its outbox: what one round of inputs wants done."""
 
-from collections import Counter
+from collections import Counter, OrderedDict
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
+from heapq import heappush
 from typing import TYPE_CHECKING, Final
 
 from google.protobuf.message import Message
 
-from leaderless.dynamo.quorum import Origin, PendingTable
+from leaderless.dynamo.quorum import Once, Origin, PendingTable
 from leaderless.dynamo.replica import Replica
+from leaderless.dynamo.response_times import ResponseTimes
 from leaderless.dynamo.ring import Ring, Targets
 from leaderless.dynamo.settings import DynamoSettings, Purge
 from leaderless.v1 import dynamo_pb2
@@ -49,6 +51,7 @@ COUNTERS = (
     "reads",  # reads and writes coordinated here
     "writes",
     "forwarded",  # forwarded to a replica of the key
+    "retransmissions",  # of requests that a peer had not answered
     "stand_ins_asked",  # nodes asked in the place of a dead primary
     "overloaded",  # refused, since too many questions were open
     "quorum_unreachable",
@@ -226,6 +229,19 @@ class Node:
     released: dict[str, None] = field(default_factory=dict)  # keys that ``Leftovers`` has to check
     purged: dict[str, VersionVector] = field(default_factory=dict)  # to recognise zombies
     late_ns: int = 0  # how late the node last acted
+    replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads
+    coordinator_times: ResponseTimes = field(default_factory=ResponseTimes)  # of forwards
+    # A heap of (due_ns, number of the operation, when its requests were last sent).
+    retransmit_timers: list[tuple[int, int, int]] = field(default_factory=list)
+    # Recent replies to forwarded operations, for retransmitted ones. None: a read, which is redone.
+    forward_replies: OrderedDict[Origin, dynamo_pb2.Forwarded | None] = field(
+        default_factory=OrderedDict
+    )
+
+    def start_retransmit_timer(self, now_ns: int, number: int) -> None:
+        """Have ``Retransmitter`` repeat the requests of operation ``number`` until it is done."""
+        if self.settings.retransmit_ns:
+            heappush(self.retransmit_timers, (now_ns + self.settings.retransmit_ns, number, now_ns))
 
     def encoded(self, key: str) -> bytes:
         """Return this node's versions of ``key``, as a primary and as a stand-in.
@@ -341,8 +357,13 @@ class Node:
             return
         sender, number = origin
         size = 0 if isinstance(result, OperationError) else result.ByteSize()
-        forwarded = self.outbox.batch(sender, size).forwarded.add(number=number)
+        forwarded = dynamo_pb2.Forwarded(number=number)
         fill(forwarded, result)
+        self.outbox.batch(sender, size).forwarded.append(forwarded)
+        is_read = isinstance(result, storage_pb2.GetResponse)
+        self.forward_replies[origin] = None if is_read else forwarded
+        if len(self.forward_replies) > Once.REMEMBERED:
+            self.forward_replies.popitem(last=False)
 
     def served(self, replicas: Iterable[NodeId], targets: Targets) -> storage_pb2.Served:
         """Return who served. Messages without stand-ins are few, and are made only once."""

@@ -150,6 +150,7 @@ class PendingWrite:
     hinted: list[NodeId] = field(default_factory=list)  # dead nodes with a hint from the start
     acknowledged: list[NodeId] = field(default_factory=list)
     replied: bool = False
+    began_ns: int = 0
 
     def add(self, replica: NodeId) -> bool:
         """Count an acknowledgement; return True once, when the reply is due."""
@@ -191,6 +192,7 @@ class PendingRead:
     hedged: NodeId | None = None  # the additional node
     repaired: bytes | None = None  # the versions that a blocking repair sends
     confirmed: list[NodeId] = field(default_factory=list)  # nodes that have them
+    repairs: dict[NodeId, dynamo_pb2.Store] = field(default_factory=dict)  # blocking, as sent
 
     def add(self, replica: NodeId, siblings: bytes) -> bool:
         """Take an answer; return True once, when it completes the quorum."""
@@ -214,6 +216,8 @@ class PendingForward:
     request_id: RequestId
     needed: int  # R or W
     coordinator: NodeId  # empty while none has been heard of and nothing was sent
+    began_ns: int = 0
+    message: dynamo_pb2.Forward | None = None  # as first sent
 
 
 @dataclass(slots=True)

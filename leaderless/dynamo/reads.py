@@ -90,6 +90,7 @@ class Reads:
         node.counters["reads"] += 1
         deadline_ns = min(deadline_ns, now.monotonic_ns + settings.read_timeout_ns)
         number = node.pending.add(read, deadline_ns, self.expire)
+        node.start_retransmit_timer(now.monotonic_ns, number)
         by_digest = settings.read_fanout is Fanout.DIGEST
         if by_digest:
             read.asked = self._just_enough(read)
@@ -272,9 +273,10 @@ class Reads:
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
         number = node.pending.add(repair, deadline_ns, self._unconfirmed)
         node.counters["read_repairs_sent"] += 1
-        node.outbox.batch(repair.replica, len(encoded)).repairs.add(
-            number=number, key=read.key, siblings=encoded, hint_for=absent
-        )
+        store = dynamo_pb2.Store(number=number, key=read.key, siblings=encoded, hint_for=absent)
+        node.outbox.batch(repair.replica, len(encoded)).repairs.append(store)
+        if repair.read is not None:
+            read.repairs[repair.replica] = store
 
     def repaired(self, now: Instant, replica: NodeId, number: int, changed: bool) -> None:
         """Take the confirmation of a repair."""

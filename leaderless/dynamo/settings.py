@@ -58,7 +58,7 @@ LEAST = {
     "siblings_max": 2,
     "pending_max": 100,
 }
-MAY_BE_OFF = ("gossip", "anti_entropy")  # other durations are at least 1 ms
+MAY_BE_OFF = ("gossip", "anti_entropy", "retransmit")  # other durations are at least 1 ms
 
 
 class ReadRepair(StrEnum):
@@ -182,6 +182,9 @@ class DynamoSettings:
     )
     write_timeout_ns: int = setting(
         500 * MILLISECOND_NS, "how long a write waits for replicas, within its deadline"
+    )
+    retransmit_ns: int = setting(
+        50 * MILLISECOND_NS, "shortest wait before an unanswered request is resent; 0: never"
     )
     compare_and_set: CompareAndSet = setting(
         CompareAndSet.PAXOS, "conditional writes: paxos among the replicas, or refused"

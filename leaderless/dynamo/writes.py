@@ -90,6 +90,8 @@ class Writes:
         """Send a write that is stored here to the other nodes."""
         node, targets = self._node, pending.targets
         number = node.pending.add(pending, deadline_ns, self.expire)
+        pending.began_ns = now.monotonic_ns
+        node.start_retransmit_timer(now.monotonic_ns, number)
         store = store_of(number, pending.write, encoded)
         for replica in targets.asked:
             if replica != node.name:

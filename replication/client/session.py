@@ -15,7 +15,8 @@ turn. Within one *round* each node is asked once; then the session pauses, longe
 begins a new round. Clients of a leaderless cluster ask their home node, then the next in turn, and
 believe at once that too few replicas are alive. A pinned client asks only its home node; one that
 reads at home asks it first for every read. A node that did not answer in time is suspected for a
-while: others are asked first, and hints at it count only in a later term.
+while: others are asked first, and hints at it count only in a later term. Without a single leader,
+a node whose responses have become slow is avoided too (``slow_nodes``).
 
 **How long.** An operation probably takes as long as the last successful one, and twice that is a
 fair chance. With less time left it is not begun: it would only keep a slow cluster busy, and after
@@ -43,6 +44,8 @@ from replication.client.requests import (
     record_response,
     write_id,
 )
+from replication.client.slow_nodes import SlowNodes
+from replication.client.suspicions import Suspicions
 from replication.client.transactions import record_reads, share_end, transact_request
 from replication.errors import (
     Conflict,
@@ -104,46 +107,6 @@ class Finished:
 
 
 Step: TypeAlias = Attempt | Wait | Finished
-
-
-SUSPICION_NS = 500 * MILLISECOND_NS
-SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
-
-
-@dataclass(slots=True)
-class _Suspicion:
-    until_ns: int
-    hints_until_ns: int  # until then, hints at the node in ``term`` are ignored
-    term: int  # the latest the client knew then
-    strikes: int
-
-
-class Suspicions:
-    """The nodes that one client suspects."""
-
-    def __init__(self) -> None:
-        self._of: dict[NodeId, _Suspicion] = {}
-
-    def suspect(self, now_ns: int, node: NodeId, term: int) -> None:
-        """Note that ``node`` did not answer; the client knows ``term``."""
-        before = self._of.get(node)
-        strikes = 1 if before is None else before.strikes + 1
-        lasting_ns = min(SUSPICION_NS << (strikes - 1), SUSPICION_NS_MAX)
-        self._of[node] = _Suspicion(now_ns + lasting_ns, now_ns + SUSPICION_NS, term, strikes)
-
-    def clear(self, node: NodeId) -> None:
-        """Note that ``node`` has answered."""
-        self._of.pop(node, None)
-
-    def avoids(self, now_ns: int, node: NodeId) -> bool:
-        """Whether to ask others first."""
-        found = self._of.get(node)
-        return found is not None and found.until_ns > now_ns
-
-    def doubts_hint(self, now_ns: int, node: NodeId, term: int) -> bool:
-        """Whether to ignore a hint at ``node`` in ``term`` for now."""
-        found = self._of.get(node)
-        return found is not None and found.term >= term and found.hints_until_ns > now_ns
 
 
 @dataclass(slots=True)
@@ -220,6 +183,7 @@ class Session:
         self._carried: MutableMapping[str, Carried] = {}
         self._known: dict[str, Known] = {}  # by key: as last read or written
         self._suspicions = Suspicions()
+        self._slow_nodes = SlowNodes(ROUND_TRIPS * client.round_trip_ns)
         self._leads = Leads()
         # Of the operation in progress:
         self._first_key = ""  # of its transaction
@@ -418,6 +382,11 @@ class Session:
         leader = None if self._at_home else self._lead.node
         if leader is not None and self._hint_is_good(now_ns, leader):
             return leader
+        if not self._follows and not self._at_home:
+            for candidate in self._order:
+                slow = self._slow_nodes.is_slow(now_ns, candidate)
+                if not slow and not self._suspicions.avoids(now_ns, candidate):
+                    return candidate
         self._last = self._order[-1]  # the home node is next in turn
         node = self._in_turn(now_ns)
         assert node is not None, "a new round has somebody to ask"
@@ -576,6 +545,8 @@ class Session:
         assert operation is not None, "an operation is in progress"
         self._operation = None
         self._took_ns = now_ns - self._asked_ns
+        if not self._follows:
+            self._slow_nodes.record(now_ns, node, self._took_ns, is_write=operation.kind.is_write)
         operation.outcome = Outcome.OK
         operation.complete_ns = now_ns
         record_response(operation, response, node)

@@ -1,0 +1,50 @@
+"""Recent response times of peers, for routing around slow nodes and for retransmission timeouts.
+
+Dynamo lets the replica that answered fastest coordinate a write (§5). Cassandra's dynamic snitch
+keeps the order of the replicas until the first is clearly slower than another, as is done here.
+"""
+
+from collections import deque
+from collections.abc import Sequence
+from statistics import median_low
+from typing import Final
+
+from replication.protocol import MILLISECOND_NS, NodeId
+
+SAMPLES: Final = 5
+EXPIRY_NS: Final = 10_000 * MILLISECOND_NS  # an avoided peer gets no new samples: try it again
+# A peer is slow if it takes longer than SLOW_FACTOR times the fastest one plus SLOW_MARGIN_NS.
+SLOW_FACTOR: Final = 2
+SLOW_MARGIN_NS: Final = 10 * MILLISECOND_NS
+
+
+class ResponseTimes:
+    """The last few response times of each peer for one type of request."""
+
+    def __init__(self) -> None:
+        self._samples_ns: dict[NodeId, deque[int]] = {}
+        self._updated_ns: dict[NodeId, int] = {}
+
+    def record(self, now_ns: int, peer: NodeId, sent_ns: int) -> None:
+        """Record that ``peer`` has taken until now for a request first sent at ``sent_ns``."""
+        samples_ns = self._recent(now_ns, peer)
+        if samples_ns is None:
+            samples_ns = self._samples_ns[peer] = deque(maxlen=SAMPLES)
+        samples_ns.append(now_ns - sent_ns)
+        self._updated_ns[peer] = now_ns
+
+    def shortest_ns(self, now_ns: int, peer: NodeId) -> int:
+        """Return the shortest recent response time, which a lost message does not raise; else 0."""
+        return min(self._recent(now_ns, peer) or (0,))
+
+    def without_slow(self, now_ns: int, peers: Sequence[NodeId]) -> list[NodeId]:
+        """Return ``peers`` in order, less the slow ones. A peer without samples counts as fast."""
+        medians_ns = [median_low(self._recent(now_ns, peer) or (0,)) for peer in peers]
+        limit_ns = SLOW_FACTOR * min(medians_ns) + SLOW_MARGIN_NS
+        return [peer for peer, ns in zip(peers, medians_ns, strict=True) if ns <= limit_ns]
+
+    def _recent(self, now_ns: int, peer: NodeId) -> deque[int] | None:
+        updated_ns = self._updated_ns.get(peer)
+        if updated_ns is None or now_ns - updated_ns > EXPIRY_NS:
+            return None
+        return self._samples_ns[peer]

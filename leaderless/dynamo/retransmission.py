@@ -1,0 +1,96 @@
+"""Retransmission of the unanswered requests that a client is waiting for.
+
+Links may lose messages (``replication.protocol``). Real Dynamo-style stores leave retransmission to
+TCP, and Raft repeats AppendEntries with its heartbeats. Without it, one lost message would cost an
+operation its whole timeout. Once the client has its reply, hints and read repair take over.
+
+A repeated request is safe because links may also duplicate messages: stores are merges, loads
+change nothing, and a coordinator deduplicates forwarded writes.
+"""
+
+from heapq import heappop, heappush
+
+from leaderless.dynamo.node import Node
+from leaderless.dynamo.quorum import PendingForward, PendingRead, PendingWrite
+from leaderless.dynamo.response_times import ResponseTimes
+from leaderless.dynamo.writes import store_of
+from replication.protocol import Instant, NodeId
+from replication.values.versions import encode
+
+Retransmittable = PendingForward | PendingRead | PendingWrite
+
+
+class Retransmitter:
+    """Repeats a request after ``retransmit_ns``, or twice the peer's response time if longer."""
+
+    def __init__(self, node: Node) -> None:
+        self._node = node
+
+    def wake_at(self) -> int | None:
+        """Return when the next unanswered operation is checked."""
+        timers = self._node.retransmit_timers
+        while timers and self._unanswered(timers[0][1]) is None:
+            heappop(timers)
+        return timers[0][0] if timers else None
+
+    def wake(self, now: Instant) -> None:
+        """Retransmit the requests that are overdue."""
+        node, now_ns = self._node, now.monotonic_ns
+        timers = node.retransmit_timers
+        while timers and timers[0][0] <= now_ns:
+            _, number, sent_ns = heappop(timers)
+            operation = self._unanswered(number)
+            if operation is None:
+                continue
+            times, peers = self._awaited(operation)
+            round_trip_ns = min((times.shortest_ns(now_ns, peer) for peer in peers), default=0)
+            due_ns = sent_ns + 2 * round_trip_ns
+            if due_ns <= now_ns:
+                # On an overloaded node, answers are late and more requests would make it worse.
+                if node.may_work_in_the_background():
+                    for peer in peers:
+                        # A lower bound: it backs off the timeout and marks a silent peer as slow.
+                        times.record(now_ns, peer, sent_ns)
+                        self._retransmit(now_ns, peer, number, operation)
+                sent_ns, due_ns = now_ns, now_ns + node.settings.retransmit_ns
+            heappush(timers, (due_ns, number, sent_ns))
+
+    def _unanswered(self, number: int) -> Retransmittable | None:
+        operation = self._node.pending.get(number)
+        if isinstance(operation, PendingRead | PendingWrite):
+            return None if operation.replied else operation
+        return operation if isinstance(operation, PendingForward) else None
+
+    def _awaited(self, operation: Retransmittable) -> tuple[ResponseTimes, list[NodeId]]:
+        """Return the response times that apply, and the peers that have not answered."""
+        node = self._node
+        if isinstance(operation, PendingForward):
+            return node.coordinator_times, [operation.coordinator]
+        if isinstance(operation, PendingWrite):
+            peers = [peer for peer in operation.targets.asked if peer not in operation.acknowledged]
+        elif operation.enough:  # waits for a blocking read repair
+            peers = [peer for peer in operation.repairs if peer not in operation.confirmed]
+        else:
+            peers = operation.missing()
+        return node.replica_times, [peer for peer in peers if peer != node.name]
+
+    def _retransmit(
+        self, now_ns: int, peer: NodeId, number: int, operation: Retransmittable
+    ) -> None:
+        outbox = self._node.outbox
+        self._node.counters["retransmissions"] += 1
+        if isinstance(operation, PendingForward):
+            assert operation.message is not None, "a timer is started when the message is sent"
+            forwards = outbox.question(peer, operation.message.ByteSize()).forwards
+            forwards.append(operation.message)
+            forwards[-1].budget_ns -= now_ns - operation.began_ns
+        elif isinstance(operation, PendingWrite):
+            encoded = encode(operation.write.siblings)
+            store = store_of(number, operation.write, encoded)
+            store.hint_for = operation.targets.stand_ins.get(peer, "")
+            outbox.question(peer, len(encoded)).stores.append(store)
+        elif operation.enough:
+            repair = operation.repairs[peer]
+            outbox.batch(peer, len(repair.siblings)).repairs.append(repair)
+        else:
+            outbox.question(peer, len(operation.key)).loads.add(number=number, key=operation.key)

@@ -1,0 +1,42 @@
+"""Latency-aware node selection for clients that may ask any node.
+
+A node with a slow disk still answers, so no timeout makes its clients fail over. Like the
+latency-aware policy of Cassandra's drivers, a client avoids such a node for a while.
+"""
+
+from collections import Counter
+
+from replication.protocol import MILLISECOND_NS, NodeId
+
+# A response is slow if it takes longer than SLOW_FACTOR times the client's fastest one of the same
+# type, plus SLOW_MARGIN_NS, plus what a detour through another region may cost.
+SLOW_FACTOR = 2
+SLOW_MARGIN_NS = 20 * MILLISECOND_NS
+SLOW_RESPONSES = 2  # in a row: a single one may be a lost message or a short pause
+AVOID_NS = 10_000 * MILLISECOND_NS
+
+
+class SlowNodes:
+    """The nodes that one client avoids because their responses have become slow."""
+
+    def __init__(self, detour_ns: int) -> None:
+        self._margin_ns = SLOW_MARGIN_NS + detour_ns
+        self._fastest_ns: dict[bool, int] = {}  # of writes (True) and of reads
+        self._streaks: Counter[tuple[NodeId, bool]] = Counter()
+        self._avoid_until_ns: dict[NodeId, int] = {}
+
+    def record(self, now_ns: int, node: NodeId, latency_ns: int, *, is_write: bool) -> None:
+        """Record the latency of a successful attempt at ``node``."""
+        fastest_ns = min(latency_ns, self._fastest_ns.get(is_write, latency_ns))
+        self._fastest_ns[is_write] = fastest_ns
+        if latency_ns <= SLOW_FACTOR * fastest_ns + self._margin_ns:
+            if self._streaks:
+                del self._streaks[node, is_write]
+            return
+        self._streaks[node, is_write] += 1
+        if self._streaks[node, True] + self._streaks[node, False] >= SLOW_RESPONSES:
+            self._avoid_until_ns[node] = now_ns + AVOID_NS
+
+    def is_slow(self, now_ns: int, node: NodeId) -> bool:
+        """Return whether other nodes should be preferred to ``node``."""
+        return self._avoid_until_ns.get(node, now_ns) > now_ns

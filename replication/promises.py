@@ -43,6 +43,11 @@ class Promises:
     synced: bool = True  # it is on disks before it is acknowledged, so a power cut takes none
     # A read that asks for no level sees every write acknowledged before it, or what replaced it.
     fresh: bool = False
+    # Read and write quorums overlap, but a write can still be missed if a skewed clock lets an
+    # older one win (unless siblings are kept), or if its tombstone is purged. For a run in which
+    # neither can happen, reads are checked as if they were ``fresh``.
+    overlap: bool = False
+    purge_after_ns: int | None = None  # age at which a tombstone may be purged; None: never
     # A client that stays with one node sees nothing without what it depends on (causal
     # consistency), and so keeps all session guarantees.
     causal: bool = False
@@ -72,7 +77,7 @@ class Promises:
     @property
     def nothing(self) -> bool:
         """Whether no check can hold a cluster to them."""
-        return not (self.one_order or self.durable or self.fresh or self.converges)
+        return not (self.one_order or self.durable or self.fresh or self.overlap or self.converges)
 
     @property
     def partial_quorums(self) -> bool:

@@ -328,6 +328,8 @@ class Backend:
     summary: Callable[[Any, int], list[str]] = field(
         default=lambda settings, members: [], kw_only=True
     )
+    # By settings: those that others switch off, by their name in a scenario, each with the reason.
+    unused: Callable[[Any], Mapping[str, str]] = field(default=lambda settings: {}, kw_only=True)
     # The first release took these in the place of ``promises``.
     promise: InitVar[Callable[[Any], str] | None] = None
     single_register: InitVar[bool] = False

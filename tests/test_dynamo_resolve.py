@@ -138,4 +138,6 @@ def test_promises_name_what_each_kind_loses() -> None:
     )
     buried = backend.promises(replace(default, resolve=Resolve.MAX), 3).sentence
     assert "buries the others" in buried
-    assert "or one that wins over it" in buried
+    assert "may return an older, greater value" in buried
+    latest = backend.promises(replace(default, resolve=Resolve.LWW), 3).sentence
+    assert "or one that wins over it" in latest

@@ -49,6 +49,7 @@ backend = Backend(
     message_type=multi_leader_pb2.MultiLeaderMessage,
     settings_type=MultiLeaderSettings,
     summary=MultiLeaderSettings.summary,
+    unused=MultiLeaderSettings.unused,
     create=create,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),
     promises=promises,

@@ -94,6 +94,14 @@ class MultiLeaderSettings:
         phrases = ["async", "one leader per key" if self.home else self.versions.summary]
         return phrases if self.topology is Topology.ALL else [*phrases, f"{self.topology} topology"]
 
+    def unused(self) -> dict[str, str]:
+        """Return the settings of the other mode, each with the reason."""
+        if self.mode is Mode.CERTIFIED:
+            names = "versions home topology causal relay_after log_entries_max copy_bytes_max"
+            return dict.fromkeys(names.split(), 'used only with mode = "async"')
+        names = "read check_reads election_timeout_min election_timeout_max"
+        return dict.fromkeys(names.split(), 'used only with mode = "certified"')
+
 
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     """Return what several leaders with these settings guarantee."""

@@ -84,6 +84,7 @@ backend = Backend(
     message_type=raft_pb2.RaftMessage,
     settings_type=RaftSettings,
     summary=RaftSettings.summary,
+    unused=RaftSettings.unused,
     create=create,
     consistencies=frozenset(
         {

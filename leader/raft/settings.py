@@ -141,6 +141,11 @@ class RaftSettings:
         features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
         return [phrase for phrase, enabled in features.items() if not enabled]
 
+    def unused(self) -> dict[str, str]:
+        """Return the settings that others switch off, each with the reason."""
+        names = () if self.sessions else ("session_timeout", "sessions_max")
+        return dict.fromkeys(names, "used only with sessions = true")
+
 
 def promises(settings: RaftSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""

@@ -43,6 +43,7 @@ backend = Backend(
     message_type=sharded_pb2.ShardedMessage,
     settings_type=ShardedSettings,
     summary=ShardedSettings.summary,
+    unused=ShardedSettings.unused,
     create=create,
     consistencies=frozenset(
         {

@@ -99,6 +99,7 @@ backend = Backend(
     message_type=dynamo_pb2.DynamoMessage,
     settings_type=DynamoSettings,
     summary=DynamoSettings.summary,
+    unused=DynamoSettings.unused,
     create=DynamoCore,
     consistencies=frozenset(
         {

@@ -286,6 +286,29 @@ class DynamoSettings:
             phrases.append(f"resolved by {self.resolve}")
         return phrases
 
+    def unused(self) -> dict[str, str]:
+        """Return the settings that others switch off, each with the reason."""
+        swim = (
+            "probe probe_timeout indirect_probes suspicion_multiplier local_health gossip push_pull"
+        )
+        hints = "hint_window hint_expiry hints_max hint_bytes_per_s"
+        needs = (
+            ("suspect_after", self.detector is Detection.SILENCE, 'detector = "silence"'),
+            ("phi_threshold", self.detector is Detection.PHI, 'detector = "phi"'),
+            (swim, self.detector is Detection.SWIM, 'detector = "swim"'),
+            ("hint_flush", self.hints is Hints.BUFFERED, 'hints = "buffered"'),
+            (hints, self.hints is not Hints.OFF, 'hints = "buffered" or "durable"'),
+            ("repairs_max", self.read_repair is not ReadRepair.OFF, "read_repair"),
+            ("anti_entropy_bytes_per_s", self.anti_entropy_ns > 0, "anti_entropy above 0s"),
+            ("tombstone_grace", self.purge is not Purge.NEVER, 'purge = "time" or "after_repair"'),
+        )
+        return {
+            name: f"used only with {need}"
+            for names, met, need in needs
+            if not met
+            for name in names.split()
+        }
+
 
 def promises(settings: DynamoSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""
@@ -298,17 +321,15 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
     if settings.quorum is Quorum.SLOPPY:
         # Of a sloppy quorum only these are certainly primaries.
         counted = settings.pr + settings.pw
+    overlap = counted > settings.n and settings.ring_changes is RingChanges.JOINT
     return Promises(
         _sentence(settings),
         keeps_siblings=shows_all,
         supersedes=settings.versions is Versions.DVV,
         durable=durable,
-        fresh=(
-            durable
-            and shows_all
-            and counted > settings.n
-            and settings.ring_changes is RingChanges.JOINT
-        ),
+        fresh=durable and shows_all and overlap,
+        overlap=overlap and settings.resolve is not Resolve.MAX,
+        purge_after_ns=None if settings.purge is Purge.NEVER else settings.tombstone_grace_ns,
         converges=settings.anti_entropy_ns > 0,
         comparison_ns=settings.anti_entropy_ns,
         bytes_per_s=min(
@@ -334,6 +355,8 @@ def _sentence(settings: DynamoSettings) -> str:
         conflict += ", those that stand in for dead primaries included"
         overlap = settings.pr + settings.pw
         counted = f"PR={settings.pr} + PW={settings.pw}"
+    if overlap > n and settings.resolve == Resolve.MAX:
+        return f"A read may return an older, greater value, although {counted} > N={n}; {conflict}."
     if overlap > n:
         keeps_all = settings.versions.keeps_siblings and settings.resolve in _SHOW_ALL
         seen = "or a successor" if keeps_all else "or one that wins over it"

@@ -33,6 +33,8 @@ from replication.cli.options import (
     together,
 )
 from replication.errors import ConfigError
+from replication.plan.scenario import Scenario
+from replication.plan.unused_settings import used_settings, warnings
 from replication.protocol import Family
 from replication.runner.execute import Progress, Stage
 
@@ -218,6 +220,7 @@ def run_all(
     from replication import api
     from replication.report.run_directory import write_comparison
 
+    warn_of_unused_settings([choice.scenario for choice in chosen])
     found: dict[tuple[int, int], RunFindings] = {}
     interrupted = False
     try:
@@ -230,6 +233,14 @@ def run_all(
     ordered = [found[place] for place in sorted(found)]
     page = write_comparison(options["runs"], ordered) if len(ordered) > 1 else None
     print_findings(ordered, options["output"], options["full"], page, interrupted)
+
+
+def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
+    """Name the settings that have no effect on any run of a command, also with ``--quiet``."""
+    unused = {path: reason for scenario in scenarios for path, reason in scenario.unused.items()}
+    used = used_settings(scenario.plan for scenario in scenarios) if unused else set()
+    for warning in warnings({path: unused[path] for path in unused if path not in used}):
+        click.echo(f"warning: {warning}", err=True)
 
 
 @contextmanager

@@ -273,9 +273,12 @@ def _loaded(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
     systems = [f"cluster.{family}={options[family]}" for family in Family if options[family]]
     asked = options["scenario"], [*options["overrides"], *systems]
     try:
-        return api.load_scenario(*asked)  # campaigns are known by its tables, whatever the side
+        scenario = api.load_scenario(*asked)  # campaigns are known by its tables, on any side
     except ConfigError:
-        return api.load_scenario(*asked, families)  # it may be wrong for the other side alone
+        scenario = api.load_scenario(*asked, families)  # it may be wrong for the other side alone
+    for warning in scenario.warnings:
+        click.echo(f"warning: {warning}", err=True)
+    return scenario
 
 
 def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:

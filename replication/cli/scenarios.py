@@ -64,6 +64,8 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     found = load_scenario(scenario, overrides)
     for line in describe(found.plan):
         click.echo(line)
+    for warning in found.warnings:
+        click.echo(f"Warning: {warning}.")
     if found.variants:
         click.echo("Variants, each run by itself:")
         for variant in found.variants:
@@ -164,6 +166,8 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
             problems += error.problems
         else:
             click.echo(f"{name}: valid: {scenario.title}")
+            for warning in scenario.warnings:
+                click.echo(f"{name}: warning: {warning}")
             for caution in scenario.plan.cautions:
                 click.echo(f"{name}: careful: {caution}")
     if problems:

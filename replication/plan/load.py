@@ -3,6 +3,7 @@
 import re
 import tomllib
 from collections.abc import Callable, Collection, Iterable, Iterator, Mapping, Sequence
+from contextlib import suppress
 from copy import deepcopy
 from dataclasses import dataclass, replace
 from pathlib import Path
@@ -13,12 +14,19 @@ import msgspec
 from replication.backends.registry import LIKE, load_backend, on_side
 from replication.errors import ConfigError
 from replication.plan.files import read_toml
+from replication.plan.model_settings import inherit, model_tables, subtable, system_name
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems, closest, key_called, one_of, path_text
 from replication.plan.reading import read_document
 from replication.plan.reference import Table, scenario_keys
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
+from replication.plan.unused_settings import (
+    SettingPath,
+    given_settings,
+    unused_settings,
+    used_settings,
+)
 from replication.protocol import Family
 
 _IN_FULL_ONLY = ("simulation.", "swarm.")  # other keys have the same names
@@ -27,13 +35,17 @@ _PART = re.compile(r"([A-Za-z0-9_:-]+)(?:\[([0-9]+)\])?")  # "like:rds" has sett
 
 
 def apply_overrides(
-    raw: Mapping[str, Any], overrides: Sequence[str], keys: Sequence[str] = ()
+    raw: Mapping[str, Any],
+    overrides: Sequence[str],
+    keys: Sequence[str] = (),
+    aliases: Mapping[tuple[str, str], str] | None = None,
 ) -> tuple[dict[str, Any], list[str]]:
     """Return the tables of a scenario with ``overrides`` applied, and those that fit nowhere.
 
     An override is ``path=value``. A path has dots and counts lists from 1, as messages do:
     ``fault[1].at=3s``. The end of a path in ``keys`` is enough if it is unique: ``w=1``. A value is
-    read as TOML, or else as text, so ``run.duration=5s`` needs no quotes.
+    read as TOML, or else as text, so ``run.duration=5s`` needs no quotes. ``aliases`` redirects the
+    table of a system, by side and name, to another table of that side.
     """
     tables: dict[str, Any] = dict(raw)
     problems = []
@@ -41,6 +53,8 @@ def apply_overrides(
         changed = deepcopy(tables)  # an override that does not fit changes nothing
         try:
             path, value = _parsed(override, keys)
+            if len(path) > 1 and aliases:
+                path[1] = aliases.get((str(path[0]), str(path[1])), path[1])
             _put(changed, path, value)
         except ValueError as error:
             problems.append(f"--set {override}: {error}")
@@ -215,6 +229,9 @@ def load_scenario(
     def read(variant: str) -> Scenario:
         raw = tables if not variant else _varied(tables, variant, path.name)
         changed, problems = _changed(raw, overrides)
+        for (family, backend), model in model_tables(changed).items():
+            if backend not in _own_systems(tables, family):
+                changed = inherit(changed, family, backend, model)
         run = changed.get("run", {})
         if len(families) == 1 and isinstance(run, dict):
             changed["run"] = {"side": str(families[0]), **run}
@@ -234,14 +251,74 @@ def load_scenario(
 
     scenario = read(variant)
     problems: list[str] = []
+    runs = [] if scenario.variants else [scenario.plan]
     for each in (*scenario.variants, *scenario.apart):
         try:
-            read(each)
+            runs.append(read(each).plan)
         except ConfigError as error:
             problems += error.problems
     if problems:
         raise ConfigError(problems)
-    return replace(scenario, source=str(name_or_path), overrides=tuple(overrides))
+
+    def siblings() -> Iterator[Plan]:
+        for name in _run_names(tables) if variant else ():
+            with suppress(ConfigError):  # the overrides need not fit a variant that does not run
+                yield read(name).plan
+
+    unused = _worth_a_warning(runs, siblings(), tables, overrides, families)
+    return replace(scenario, source=str(name_or_path), overrides=tuple(overrides), unused=unused)
+
+
+def _run_names(tables: Mapping[str, Any]) -> list[str]:
+    """Return the variants of a file, and "" if it is also run without one."""
+    listed = tables.get("variant")
+    variants = [subtable(table) for table in listed] if isinstance(listed, list) else []
+    names = [str(table.get("name")) for table in variants]
+    return ["", *names] if all(table.get("apart") for table in variants) else names
+
+
+def _own_systems(tables: dict[str, Any], family: str) -> set[str]:
+    """Return the systems that a file runs on one side, in any variant, without overrides."""
+    systems = set()
+    for name in _run_names(tables):
+        with suppress(ConfigError):  # reported when that variant is read
+            systems.add(system_name(_varied(tables, name, "") if name else tables, family))
+    return systems
+
+
+def _worth_a_warning(
+    runs: Sequence[Plan],
+    siblings: Iterable[Plan],
+    tables: dict[str, Any],
+    overrides: Sequence[str],
+    families: Sequence[str],
+) -> dict[SettingPath, str]:
+    """Return the settings that none of the ``runs`` uses, except those meant for other runs.
+
+    A file's settings may be meant for another variant (``siblings``), for the side that was left
+    out, or for a system that a ``when`` condition expects ``--leader`` to choose. An override is
+    always meant for these runs.
+    """
+    unused = {path: reason for plan in runs for path, reason in unused_settings(plan).items()}
+    if not unused:
+        return {}
+    overridden = {
+        path
+        for plan in runs
+        for path in given_settings(
+            _changed({"cluster": subtable(plan.scenario, "cluster")}, overrides)[0]
+        )
+    }
+    optional = {
+        (path.family, path.system)
+        for expectation in tables.get("expect", [])
+        for path in given_settings(subtable(expectation, "when"))
+    } - {(family.value, system) for family in Family for system in _own_systems(tables, family)}
+    elsewhere = used_settings(siblings) | {
+        path for path in unused if path.family not in families or path[:2] in optional
+    }
+    quiet = used_settings(runs) | (elsewhere - overridden)
+    return {path: reason for path, reason in unused.items() if path not in quiet}
 
 
 def _without_models(scenario: Scenario, cluster: Mapping[str, Any]) -> Scenario:
@@ -264,7 +341,8 @@ def _changed(
 ) -> tuple[dict[str, Any], list[str]]:
     """Apply ``overrides``, which may shorten the names of the chosen backends' settings."""
     cluster = [each for each in overrides if each.startswith("cluster.")]
-    document = read_document(apply_overrides(tables, cluster)[0], Problems(""))
+    chosen = apply_overrides(tables, cluster)[0]
+    document = read_document(chosen, Problems(""))
     keys = list(scenario_keys())
     for family in Family:
         try:
@@ -274,7 +352,7 @@ def _changed(
         keys += (
             f"{family.value}.{backend.name}.{name}" for name in setting_names(backend.settings_type)
         )
-    return apply_overrides(tables, overrides, keys)
+    return apply_overrides(tables, overrides, keys, model_tables(chosen))
 
 
 def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:

@@ -8,6 +8,7 @@ from collections.abc import Iterator
 from dataclasses import fields, replace
 
 from replication.history import OperationKind
+from replication.plan.model import FaultKind
 from replication.plan.pairs import Pairs
 from replication.plan.plan import Plan
 from replication.promises import Promises
@@ -18,12 +19,12 @@ _WEAK_LEVELS = ("local", "one")  # of a read, where there is one order for each 
 
 def promised(plan: Plan, family: Family, backend: Backend) -> Promises:
     """Return the promises of a side; ``r`` and ``w`` are those of its settings."""
-    found = _at_its_levels(plan, family, backend)
+    found = _under_its_faults(plan, family, _at_its_levels(plan, family, backend))
     is_synced = found.synced and (plan.sync == "always" or backend.engine is not None)
     if is_synced or not plan.cuts_power(family):
         return found
     sentence = f"{found.sentence} A power cut takes acknowledged writes that were not synced yet."
-    return replace(found, sentence=sentence, durable=False, fresh=False)
+    return replace(found, sentence=sentence, durable=False, fresh=False, overlap=False)
 
 
 def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
@@ -38,7 +39,35 @@ def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
     if (reads, writes) == (own.r, own.w):
         return own
     asked = backend.promises(replace(settings, r=reads, w=writes), members)
-    return replace(own, sentence=asked.sentence, fresh=asked.fresh)
+    return replace(own, sentence=asked.sentence, fresh=asked.fresh, overlap=asked.overlap)
+
+
+def _under_its_faults(plan: Plan, family: Family, own: Promises) -> Promises:
+    """Withdraw the guarantee of overlapping quorums if this plan breaks one of its assumptions."""
+    if not own.overlap or own.fresh:
+        return own
+    if not own.keeps_siblings and _skews_clocks(plan, family):
+        cause = "clocks are skewed, so an older write may win"
+    elif _may_purge(plan, own):
+        cause = "tombstones may be purged, so a deleted value may return"
+    else:
+        return own
+    sentence = f"{own.sentence} Fresh reads are not guaranteed in this run: {cause}."
+    return replace(own, sentence=sentence, overlap=False)
+
+
+def _skews_clocks(plan: Plan, family: Family) -> bool:
+    clock = plan.room.clock
+    return bool(clock.offset_ns_max or clock.drift_ppm_max) or any(
+        fault.kind is FaultKind.CLOCK and family in fault.targets for fault in plan.faults
+    )
+
+
+def _may_purge(plan: Plan, own: Promises) -> bool:
+    if own.purge_after_ns is None or OperationKind.DELETE not in plan.workload.asked:
+        return False
+    settle_ns = own.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
+    return own.purge_after_ns <= plan.timing.duration_ns + settle_ns
 
 
 def quorums(plan: Plan, family: Family, own: Promises) -> tuple[int, int]:

@@ -2,7 +2,7 @@
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import deepcopy
-from dataclasses import dataclass, replace
+from dataclasses import dataclass, field, replace
 from math import ceil
 from typing import Any, TypeVar
 
@@ -20,6 +20,7 @@ from replication.plan.region_names import with_resolved_regions
 from replication.plan.regions import round_trips
 from replication.plan.schema import SEED_MAX, FaultTable, ScenarioDocument, Section
 from replication.plan.settings import Chosen, FindBackend, read_backends
+from replication.plan.unused_settings import SettingPath, warnings
 from replication.protocol import Family
 
 
@@ -33,6 +34,12 @@ class Scenario:
     apart: tuple[str, ...] = ()  # of variants that are only run when they are asked for
     source: str = ""  # the name or path that it was loaded by, and what was changed then
     overrides: tuple[str, ...] = ()
+    unused: Mapping[SettingPath, str] = field(default_factory=dict)  # settings, with the reason
+
+    @property
+    def warnings(self) -> list[str]:
+        """One sentence for each group of settings that has no effect."""
+        return warnings(self.unused)
 
     @property
     def title(self) -> str:

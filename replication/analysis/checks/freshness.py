@@ -31,6 +31,7 @@ from replication.history import Operation, OperationKind, Outcome
 
 
 def look(view: View) -> Finding:
+    promises = view.history.promises
     judged = 0
     missed: list[tuple[Operation, Operation]] = []
     for operations in view.by_key.values():
@@ -39,7 +40,7 @@ def look(view: View) -> Finding:
         most = max((_claimed(view, each) for each in writes), default=0)
         reads = [each for each in done if _is_judged(view, each, most)]
         judged += len(reads)
-        on_key = _uncovered if view.history.promises.keeps_siblings else _newest
+        on_key = _uncovered if promises.keeps_siblings else _newest
         missed += on_key(view, writes, reads)
     missed.sort(key=lambda each: begun(each[0]))
     finding = Finding(
@@ -50,10 +51,10 @@ def look(view: View) -> Finding:
         coverage(view, reads=True, judged=judged),
         [_witness(view, *each) for each in missed[:WITNESSES_MAX]],
         len(missed),
-        view.history.promises.fresh and promises_durability(view),
+        promises.overlap or (promises.fresh and promises_durability(view)),
         counts={"missed": len(missed)},
     )
-    if not judged and not view.history.promises.one_order:
+    if not judged and not promises.one_order:
         finding.coverage.notes.append("no read asked enough replicas to be bound to meet a write")
     return finding
 
@@ -88,10 +89,19 @@ def _newest(
     latest = Latest(writes)
     for read in reads:
         write = latest.before(read.invoke_ns)
-        if write is not None and _overlap(view, read, write):
+        if write is not None and _overlap(view, read, write) and not _saw_a_retry(view, read):
             ends = [view.effective_end_ns(version.write_id) for version in read.seen]
             if all(end is not None and end < write.invoke_ns for end in ends):
                 yield read, write
+
+
+def _saw_a_retry(view: View, read: Operation) -> bool:
+    """Return whether a read under last-write-wins returned a write that was sent more than once.
+
+    Each attempt gets its own timestamp, so a delayed one can rightly win over a later write.
+    """
+    writes = (view.writes.get(version.write_id) for version in read.seen)
+    return view.history.promises.overlap and any(write and write.repeats for write in writes)
 
 
 def _uncovered(

@@ -1,0 +1,107 @@
+"""Finds settings of a scenario that have no effect, and words the warnings."""
+
+from collections.abc import Iterable, Iterator, Mapping
+from typing import NamedTuple
+
+from replication.backends.registry import load_backend
+from replication.history import OperationKind
+from replication.plan.model_settings import Tables, subtable
+from replication.plan.plan import Plan
+from replication.promises import Promises
+from replication.protocol import Family
+
+_READ_LEVEL_SETTINGS = ("default_read", "read")  # behind ``Promises.read_level``
+
+
+class SettingPath(NamedTuple):
+    """One setting in a scenario: ``leaderless.dynamo.w``."""
+
+    family: str
+    system: str
+    name: str
+
+
+def given_settings(tables: Tables) -> list[SettingPath]:
+    """Return every setting of a system that the tables contain."""
+    return [
+        SettingPath(family.value, system, name)
+        for family in Family
+        for system in subtable(tables, family)
+        for name in subtable(tables, family, system)
+    ]
+
+
+def unused_settings(plan: Plan) -> dict[SettingPath, str]:
+    """Return the settings that have no effect on this plan, each with the reason."""
+    found = {}
+    for path in given_settings(plan.scenario):
+        if reason := _reason(plan, path):
+            found[path] = reason
+    return found
+
+
+def used_settings(plans: Iterable[Plan]) -> set[SettingPath]:
+    """Return the settings that have an effect on at least one of the plans."""
+    return {
+        path for plan in plans for path in given_settings(plan.scenario) if not _reason(plan, path)
+    }
+
+
+def warnings(unused: Mapping[SettingPath, str]) -> list[str]:
+    """Return one warning for each table and reason."""
+    grouped: dict[tuple[str, str], list[str]] = {}
+    for path, reason in unused.items():
+        grouped.setdefault((_table(path.family, path.system), reason), []).append(path.name)
+    return [
+        f"{', '.join(names)} in {table} {'has' if len(names) == 1 else 'have'} no effect: {reason}"
+        for (table, reason), names in grouped.items()
+    ]
+
+
+def _table(family: str, system: str) -> str:
+    return f'[{family}."{system}"]' if ":" in system else f"[{family}.{system}]"
+
+
+def _reason(plan: Plan, path: SettingPath) -> str | None:
+    family = Family(path.family)
+    if family not in plan.families:
+        return f"the {family} side does not run"
+    choice = plan.backends[family]
+    backend = load_backend(choice.path)
+    if path.system != backend.name:
+        table = _table(family, backend.name)
+        return f"this run uses {choice.name}, which takes its settings from {table}"
+    promises = backend.promises(choice.settings, len(plan.nodes))
+    overridden = dict(_overridden_by_workload(plan, family, promises))
+    return overridden.get(path.name) or backend.unused(choice.settings).get(path.name)
+
+
+def _overridden_by_workload(
+    plan: Plan, family: Family, promises: Promises
+) -> Iterator[tuple[str, str]]:
+    """Yield (setting, reason) for the defaults that no request of the workload falls back on."""
+    kinds = plan.workload.asked
+    if family in plan.update_kinds:
+        kinds = {OperationKind.GET, plan.update_kinds[family]}
+    reads = _request_keys(plan, family, kinds & {OperationKind.GET})
+    writes = _request_keys(plan, family, kinds - {OperationKind.GET})
+    if reads and promises.read_level:
+        yield from ((name, f"{reads} overrides it") for name in _READ_LEVEL_SETTINGS)
+    if reads and promises.n:
+        yield "r", f"{reads} overrides it"
+    # A compare-and-set is committed to W replicas at every level but ALL.
+    if writes and promises.n and OperationKind.COMPARE_AND_SET not in kinds:
+        yield "w", f"{writes} overrides it"
+
+
+def _request_keys(plan: Plan, family: Family, kinds: set[OperationKind]) -> str:
+    """Return the keys that set the level of these operations; "" if one of them has none."""
+    keys = []
+    for kind in sorted(kinds):
+        if count := plan.replicas(family, kind):
+            keys.append(f"workload.replicas.{kind} = {count}")
+        elif level := plan.consistency(family, kind):
+            keys.append(f'workload.consistency.{family}.{kind} = "{level}"')
+        else:
+            return ""
+    return " with ".join(keys)

@@ -2,6 +2,8 @@
 
 from dataclasses import dataclass
 
+LOCAL_QUORUM = "local-quorum"  # a majority of the replicas in the coordinator's region
+
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Election:
@@ -68,6 +70,7 @@ class Promises:
     n: int = 0
     r: int = 0
     w: int = 0
+    n_per_region: int = 0  # of the n replicas; 0: placement ignores regions
     read_level: str = ""  # of a read that names none, if a setting chooses it: "lease"
     has_leader: bool = False  # one node at a time takes the writes, of all keys
     forwards: bool = False  # the others pass writes on to it, rather than name it
@@ -86,6 +89,8 @@ class Promises:
 
     def replicas_at(self, level: str | None) -> int:
         """Return how many replicas a request at ``level`` waits for; 0: as the settings say."""
+        if level == LOCAL_QUORUM:
+            return self.n_per_region // 2 + 1
         return {"one": 1, "any": 1, "quorum": self.n // 2 + 1, "all": self.n}.get(level or "", 0)
 
     def serving_limit_ns(self, least_ns: int) -> int:

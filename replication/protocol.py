@@ -442,7 +442,8 @@ def level_name(level: int) -> str:
     """Return a level as scenarios and the command line call it: "quorum"."""
     if level not in storage_pb2.Consistency.values():
         return str(level)
-    return storage_pb2.Consistency.Name(level).removeprefix("CONSISTENCY_").lower()  # type: ignore[arg-type]
+    name = storage_pb2.Consistency.Name(level)  # type: ignore[arg-type]
+    return name.removeprefix("CONSISTENCY_").lower().replace("_", "-")
 
 
 if not TYPE_CHECKING:

@@ -29,6 +29,8 @@ What a cluster guarantees, while disks keep what they were given:
 - R + W > N, counted in primaries: a read sees every write acknowledged before it began, or a later
   one that replaced it. That is not linearizable: a failed or unfinished write may be seen by one
   read, not by the next, and again by a third. With smaller R and W, reads may be stale.
+- ``per_region``: each region has N replicas. At LOCAL_QUORUM a read sees every write acknowledged
+  at that level in its coordinator's region, and may miss those of other regions (``regions``).
 - A write that a primary has missed waits for it elsewhere as a hint. The hint arrives, unless it
   was refused (``hints_max``, ``hint_window``), expired, or was lost in a crash before it was on
   disk. Then read repair, anti-entropy or the next write has to help.
@@ -105,6 +107,7 @@ backend = Backend(
         {
             storage_pb2.CONSISTENCY_ONE,
             storage_pb2.CONSISTENCY_QUORUM,
+            storage_pb2.CONSISTENCY_LOCAL_QUORUM,
             storage_pb2.CONSISTENCY_ALL,
             storage_pb2.CONSISTENCY_ANY,
             storage_pb2.CONSISTENCY_LINEARIZABLE,

@@ -26,6 +26,7 @@ from leaderless.dynamo.quorum import (
     need,
 )
 from leaderless.dynamo.reads import Reads
+from leaderless.dynamo.regions import eligible, localize
 from leaderless.dynamo.ring import Targets, choose_targets
 from leaderless.dynamo.settings import Quorum
 from leaderless.dynamo.swim import GREET_ALL_MAX
@@ -71,7 +72,7 @@ class Coordinator:
                 return
             assert not isinstance(body, storage_pb2.CompareAndSetRequest), "it is conditional"
             wanted = need(body, self._node.settings)
-            targets = self._targets(body)
+            wanted, targets = localize(self._node, body, wanted, self._targets(body))
             dead = self._require_alive(targets, wanted)
             self.require_room()
             if isinstance(body, storage_pb2.GetRequest):
@@ -148,7 +149,7 @@ class Coordinator:
         dead = [each for each in targets.asked if not node.alive(each)]
         if not dead and not targets.stand_ins:
             return dead
-        alive = [each for each in targets.asked if each not in dead]
+        alive = wanted.counted(replica for replica in targets.asked if replica not in dead)
         if len(alive) < wanted.replicas:
             raise QuorumUnreachable(wanted.replicas, len(alive))
         if targets.joint and not wanted.met(alive, targets):
@@ -198,6 +199,7 @@ class Forwarder:
         node = self._node
         try:
             needed = need(body, node.settings).replicas
+            primaries = eligible(node, body, primaries)
             self._coordinator.require_room()
             # The message names its receiver's life, so the receiver must have been heard of.
             alive = [each for each in primaries if self._can_take(each)]

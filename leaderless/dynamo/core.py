@@ -85,7 +85,9 @@ class DynamoCore:
             name=name,
             actor=actor,
             settings=settings,
-            ring=make_ring(self._membership.members, settings.partitions, settings.n),
+            ring=make_ring(
+                self._membership.members, settings.partitions, settings.n, settings.region_nodes
+            ),
             versioning=rules,
             replica=Replica(rules, forest=forest),
             stand_ins=Replica(rules, STAND_IN_SPACE),

@@ -303,6 +303,8 @@ class Rings:
         try:
             if joining is leaving is None:
                 raise InvalidRequest(f"dynamo does not offer {body.WhichOneof('command')}")
+            if self._node.settings.per_region:
+                raise InvalidRequest("membership changes are not supported with per_region")
             self._change(now, request_id, deadline_ns, joining, leaving)
         except OperationError as refusal:
             self._node.outbox.reply(request_id, refusal)
@@ -443,7 +445,9 @@ class Rings:
         self.state = state
         node.outbox.epoch = node.counters["ring_epoch"] = state.epoch
         node.is_member = node.name in members_of(state)
-        node.ring = ring_of(state.owners, node.settings.n, state.next_owners)
+        node.ring = ring_of(
+            state.owners, node.settings.n, state.next_owners, node.settings.region_nodes
+        )
         # Changed in place, since others refer to this list.
         node.peers[:] = [member for member in members_of(state) if member != node.name]
         node.detector.set_peers(node.peers, now.monotonic_ns)

@@ -34,6 +34,11 @@ class Need:
 
     replicas: int  # R or W, stand-ins included
     primaries: int  # of these, how many must be primaries (Riak's PR and PW)
+    among: tuple[NodeId, ...] | None = None  # LOCAL_QUORUM: only these replicas count
+
+    def counted(self, nodes: Iterable[NodeId]) -> list[NodeId]:
+        """Return the ``nodes`` whose answers count."""
+        return [node for node in nodes if self.among is None or node in self.among]
 
     def met(self, answered: Iterable[NodeId], targets: Targets) -> bool:
         """Return whether these answers are enough.
@@ -41,6 +46,8 @@ class Need:
         While data moves, the old and the new owners each need a quorum. So a write or read of now
         meets those under the rings before and after.
         """
+        if self.among is not None:
+            answered = self.counted(answered)
         if targets.joint:
             answered = list(answered)
             return all(
@@ -66,16 +73,35 @@ def is_conditional(body: Forwardable) -> TypeGuard[Conditional]:
     )
 
 
+def is_local(body: Forwardable) -> bool:
+    """Return whether a request waits for LOCAL_QUORUM. An explicit R or W overrides the level."""
+    if body.consistency != storage_pb2.CONSISTENCY_LOCAL_QUORUM:
+        return False
+    if isinstance(body, storage_pb2.CompareAndSetRequest):
+        return True
+    return not (body.r if isinstance(body, storage_pb2.GetRequest) else body.w)
+
+
 def need(body: Forwardable, settings: DynamoSettings) -> Need:
     """Return what a request waits for.
 
     An explicit number takes precedence over the level, the level over the cluster's default. Raises
     InvalidRequest for a number that no quorum of N replicas can reach.
     """
-    majority = settings.n // 2 + 1
+    if is_local(body):
+        if not settings.per_region:
+            raise InvalidRequest("LOCAL_QUORUM needs replicas in each region: per_region = true")
+        if is_conditional(body):
+            raise InvalidRequest(
+                "compare-and-set needs a majority of all regions, not LOCAL_QUORUM"
+            )
+        return Need(settings.n // 2 + 1, 0)
+    majority = settings.replicas // 2 + 1
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         # Once a majority has agreed on it, it is a write like any other: plain reads see it, too.
-        wanted = settings.n if body.consistency == storage_pb2.CONSISTENCY_ALL else settings.w
+        wanted = (
+            settings.replicas if body.consistency == storage_pb2.CONSISTENCY_ALL else settings.w
+        )
         return Need(max(majority, wanted), max(majority, settings.pw))
     if is_conditional(body):
         return Need(majority, majority)
@@ -86,8 +112,8 @@ def need(body: Forwardable, settings: DynamoSettings) -> Need:
         name, explicit, default = "w", body.w, settings.w
         primaries = body.pw or settings.pw
     for word, count in ((name, explicit), (f"p{name}", primaries)):
-        if count > settings.n:
-            raise InvalidRequest(f"{word} is {count}, expected 1 to n = {settings.n}")
+        if count > settings.replicas:
+            raise InvalidRequest(f"{word} is {count}, expected 1 to {settings.replicas_text}")
     replicas = explicit or _level(body, settings, default)
     return Need(max(replicas, primaries), primaries)
 
@@ -99,9 +125,9 @@ def _level(body: Body, settings: DynamoSettings, default: int) -> int:
         case storage_pb2.CONSISTENCY_ONE:
             return 1
         case storage_pb2.CONSISTENCY_QUORUM:
-            return settings.n // 2 + 1
+            return settings.replicas // 2 + 1
         case storage_pb2.CONSISTENCY_ALL:
-            return settings.n
+            return settings.replicas
         case storage_pb2.CONSISTENCY_ANY:
             if isinstance(body, storage_pb2.GetRequest):
                 raise InvalidRequest("ANY is a level of writes: a hint answers no read")

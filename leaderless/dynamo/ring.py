@@ -2,7 +2,8 @@
 
 The space of hashes is cut into Q equal partitions, each owned by a node (strategy 3 of §6.2). A
 key's preference list begins with the owner of its partition and continues clockwise until it has N
-distinct nodes.
+distinct nodes. With regions it continues until it has N distinct nodes in each region, like
+Cassandra's NetworkTopologyStrategy.
 """
 
 from collections import Counter
@@ -11,7 +12,7 @@ from dataclasses import dataclass
 from functools import lru_cache
 from hashlib import blake2b
 from types import MappingProxyType
-from typing import Final
+from typing import Final, TypeAlias
 
 from leaderless.v1 import dynamo_pb2
 from replication.errors import InvalidRequest, NoMember, Overloaded
@@ -20,6 +21,8 @@ from replication.protocol import NodeId
 HASH_BITS = 64
 POSITIONS_MAX = 16_384  # cached, since every step of an operation asks for its key's
 RINGS_MAX = 8  # cached, since all nodes of a simulation share a few
+
+Regions: TypeAlias = tuple[tuple[NodeId, ...], ...]  # the nodes of each region
 
 
 def position_of(key: str) -> int:
@@ -103,14 +106,34 @@ class Ring:
         return Targets(owners, owners, NOBODY, joint)
 
 
-def make_ring(members: Iterable[NodeId], partitions: int, n: int) -> Ring:
+def make_ring(members: Iterable[NodeId], partitions: int, n: int, regions: Regions = ()) -> Ring:
     """Return the first ring of these members."""
-    return ring_of(claim(members, partitions), n)
+    return ring_of(claim(members, partitions), n, regions=regions)
 
 
-def ring_of(owners: Sequence[NodeId], n: int, next_owners: Sequence[NodeId] = ()) -> Ring:
-    """Return the ring of these owners; ``next_owners`` take over from them."""
+def ring_of(
+    owners: Sequence[NodeId], n: int, next_owners: Sequence[NodeId] = (), regions: Regions = ()
+) -> Ring:
+    """Return the ring of these owners; ``next_owners`` take over from them.
+
+    With ``regions``, each of them has ``n`` replicas of every key.
+    """
+    if regions:
+        assert not next_owners, "membership changes are refused with per-region placement"
+        return _regional_ring(tuple(owners), n, regions)
     return _ring_of(tuple(owners), n, tuple(next_owners))
+
+
+@lru_cache(maxsize=RINGS_MAX)
+def _regional_ring(owners: tuple[NodeId, ...], n: int, regions: Regions) -> Ring:
+    preferences, fallbacks = [], []
+    for first in range(len(owners)):
+        walk = preference_list(owners, first, len(owners))
+        by_region = ([node for node in walk if node in region] for region in regions)
+        chosen = {node for nodes in by_region for node in nodes[:n]}
+        preferences.append(tuple(node for node in walk if node in chosen))
+        fallbacks.append(tuple(node for node in walk if node not in chosen))
+    return Ring(tuple(preferences), tuple(fallbacks))
 
 
 @lru_cache(maxsize=RINGS_MAX)

@@ -3,7 +3,9 @@
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
 from enum import StrEnum
+from functools import lru_cache
 
+from leaderless.dynamo.ring import Regions
 from replication.promises import Promises
 from replication.protocol import MILLISECOND_NS, setting
 from replication.values.versions import Version, Versions
@@ -121,6 +123,11 @@ class RingChanges(StrEnum):
     EAGER = "eager"  # new owners answer before they have the data
 
 
+@lru_cache(maxsize=8)  # every operation asks
+def _parse_regions(text: str) -> Regions:
+    return tuple(tuple(group.split()) for group in text.split(",") if group.strip())
+
+
 @dataclass(frozen=True, slots=True, kw_only=True)
 class DynamoSettings:
     """The settings of a cluster, the same on all nodes.
@@ -138,6 +145,10 @@ class DynamoSettings:
     pw: int = setting(0, "of the W, at least this many must be primaries")
     quorum: Quorum = setting(
         Quorum.STRICT, "strict: only primaries count; sloppy: others may stand in"
+    )
+    per_region: bool = setting(False, "keep N replicas in each region; local-quorum implies it")
+    region_members: str = setting(
+        "", 'per_region: the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
     )
     partitions: int = setting(64, "partitions of the ring")
     versions: Versions = setting(
@@ -216,14 +227,43 @@ class DynamoSettings:
     siblings_warn: int = setting(25, "a key with more siblings is reported (Riak: 25)")
     siblings_max: int = setting(100, "writes that would leave more siblings fail (Riak: 100)")
 
+    @property
+    def region_nodes(self) -> Regions:
+        """The nodes of each region; empty unless replicas are placed per region."""
+        return _parse_regions(self.region_members) if self.per_region else ()
+
+    @property
+    def replicas(self) -> int:
+        """The number of replicas of each key in the whole cluster."""
+        return self.n * max(1, len(self.region_nodes))
+
+    @property
+    def replicas_text(self) -> str:
+        """The upper limit of a quorum, for messages: "n = 3"."""
+        return f"{self.replicas}, n in each region" if self.per_region else f"n = {self.n}"
+
+    def _region_problems(self, members: int) -> Iterator[str]:
+        nodes = [node for region in self.region_nodes for node in region]
+        if not len(nodes) == len(set(nodes)) == members:
+            yield f"region_members is {self.region_members!r}, expected all {members} nodes once"
+        elif self.n > (fewest := min(map(len, self.region_nodes))):
+            yield (
+                f"n is {self.n} in each region, but the smallest region has {fewest} of the nodes; "
+                "add nodes or lower n"
+            )
+        if self.quorum == Quorum.SLOPPY:
+            yield "quorum is sloppy, expected strict with replicas in each region (per_region)"
+
     def problems(self, members: int) -> Iterator[str]:
         """Yield what does not fit together, or not with ``members`` nodes."""
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of members"
         for name, least in (("r", 1), ("w", 1), ("pr", 0), ("pw", 0)):
             count = getattr(self, name)
-            if not least <= count <= self.n:
-                yield f"{name} is {count}, expected {least} to n = {self.n}"
+            if not least <= count <= self.replicas:
+                yield f"{name} is {count}, expected {least} to {self.replicas_text}"
+        if self.per_region:
+            yield from self._region_problems(members)
         if not members <= self.partitions <= PARTITIONS_MAX:
             yield (
                 f"partitions is {self.partitions}, expected {members}, the number of members, "
@@ -294,6 +334,7 @@ class DynamoSettings:
         hints = "hint_window hint_expiry hints_max hint_bytes_per_s"
         needs = (
             ("suspect_after", self.detector is Detection.SILENCE, 'detector = "silence"'),
+            ("region_members", self.per_region, "per_region = true"),
             ("phi_threshold", self.detector is Detection.PHI, 'detector = "phi"'),
             (swim, self.detector is Detection.SWIM, 'detector = "swim"'),
             ("hint_flush", self.hints is Hints.BUFFERED, 'hints = "buffered"'),
@@ -321,7 +362,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
     if settings.quorum is Quorum.SLOPPY:
         # Of a sloppy quorum only these are certainly primaries.
         counted = settings.pr + settings.pw
-    overlap = counted > settings.n and settings.ring_changes is RingChanges.JOINT
+    overlap = counted > settings.replicas and settings.ring_changes is RingChanges.JOINT
     return Promises(
         _sentence(settings),
         keeps_siblings=shows_all,
@@ -339,7 +380,8 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
         ),
         idempotent=True,
         counters_and_sets=settings.versions is Versions.DVV,
-        n=settings.n,
+        n=settings.replicas,
+        n_per_region=settings.n if settings.per_region else 0,
         r=settings.r,
         w=settings.w,
         gossip_round_ns=settings.probe_ns if settings.detector is Detection.SWIM else 0,
@@ -348,7 +390,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
 
 def _sentence(settings: DynamoSettings) -> str:
     """Return in words what is guaranteed, and what is not."""
-    n, r, w = settings.n, settings.r, settings.w
+    n, r, w = settings.replicas, settings.r, settings.w
     conflict = _conflict_words(settings)
     overlap, counted = r + w, f"R={r} + W={w}"
     if settings.quorum == Quorum.SLOPPY:

@@ -124,7 +124,9 @@ class Writes:
             for primary in pending.missed():
                 self._handoff.remember(now, primary, pending.write.key)
         if not pending.replied:
-            late = QuorumTimeout(len(pending.acknowledged), pending.need.replicas)
+            late = QuorumTimeout(
+                len(pending.need.counted(pending.acknowledged)), pending.need.replicas
+            )
             self._node.fail(pending.origin, late)
 
     def _accept(self, now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:

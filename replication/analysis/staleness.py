@@ -258,7 +258,7 @@ def pbs(view: View) -> Pbs | None:
     """
     promises = view.history.promises
     n, r, w = promises.n, promises.r, promises.w
-    if not n:
+    if not n or promises.n_per_region:  # PBS assumes that all replicas are alike
         return None
     behind = np.array([len(missed_writes(view, each)) for each in _judged_reads(view)])
     ks = range(1, VERSIONS_MAX + 1)

@@ -22,7 +22,7 @@ if TYPE_CHECKING:
     from replication.plan.model import PlannedOperation
     from replication.protocol import StorageResponse
 
-LEVELS = ("one", "quorum", "all", "any", "linearizable", "lease", "local")
+LEVELS = ("one", "quorum", "local-quorum", "all", "any", "linearizable", "lease", "local")
 
 
 class Context(click.ParamType[bytes]):

@@ -15,17 +15,14 @@ from replication.history import Operation, OperationKind, SeenVersion
 from replication.plan.model import PlannedOperation, Update
 from replication.plan.pairs import shifted
 from replication.plan.transfers import moved
-from replication.protocol import Family, StorageRequest, StorageResponse
+from replication.protocol import Family, StorageRequest, StorageResponse, level_name
 from replication.v1 import storage_pb2
 
 # A carried context may cover more ids than are listed: older ones are reachable through the
 # ``based_on`` of the client's own newest write, which is always in the list.
 COVERED_IDS_MAX = 64
 
-_LEVELS = {
-    name.removeprefix("CONSISTENCY_").lower(): value
-    for name, value in storage_pb2.Consistency.items()
-}
+_LEVELS = {level_name(value): value for value in storage_pb2.Consistency.values()}
 
 _UPDATES = {Update.COUNT: storage_pb2.UPDATE_INCREMENT, Update.ADD: storage_pb2.UPDATE_ADD}
 

@@ -170,6 +170,8 @@ class Session:
         client stays with its own.
         """
         assert client.home in nodes, f"{client.home} is no node"
+        if family is Family.LEADERLESS:
+            nodes = client.local_nodes or nodes
         start = nodes.index(client.home)
         self.client = client
         self._family = family

@@ -38,6 +38,7 @@ from replication.plan.schema import (
 from replication.plan.settings import Chosen
 from replication.plan.units import NANOSECONDS, duration_text, shown
 from replication.plan.workload import Pick, WorkloadKind
+from replication.promises import LOCAL_QUORUM
 from replication.protocol import Family, level_name
 
 OPERATION_TIMEOUT_NS_MIN = 10_000_000
@@ -243,7 +244,9 @@ def _level(kind: str, level: str, chosen: Chosen, here: Problems) -> None:
     if kind not in [*OperationKind]:
         here.add(kind, unknown_key(kind, [*OperationKind]))
         return
-    wrong_way = ("any",) if kind == OperationKind.GET else ("lease", "local")
+    wrong_way = ["any"] if kind == OperationKind.GET else ["lease", "local"]
+    if kind == OperationKind.COMPARE_AND_SET:
+        wrong_way.append(LOCAL_QUORUM)  # Paxos needs a majority of all replicas
     offered = sorted(map(level_name, chosen.backend.consistencies))
     fitting = [each for each in offered if each not in wrong_way]
     if level not in fitting:

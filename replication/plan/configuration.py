@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from replication.backends.registry import ATTACH
 from replication.history import OperationKind
 from replication.plan.plan import Plan
-from replication.plan.promised import quorums
+from replication.plan.promised import local_kinds, quorums
 from replication.promises import Election
 from replication.protocol import Backend, Family
 from replication.wording.amounts import setting_duration
@@ -27,7 +27,11 @@ def _phrases(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
     promises = backend.promises(choice.settings, len(plan.nodes))
     if promises.n:
         reads, writes = quorums(plan, family, promises)
-        yield f"N={promises.n} R={reads} W={writes}"
+        replicas = f"{promises.n_per_region}/region" if promises.n_per_region else promises.n
+        yield f"N={replicas} R={reads} W={writes}"
+    if local := local_kinds(plan, family):
+        kinds = "" if local == plan.workload.asked else f" {' '.join(sorted(local))}"
+        yield f"LOCAL_QUORUM{kinds}"
     # An attached cluster runs with its own settings, which the plan does not know.
     if not choice.name.startswith(ATTACH):
         yield from backend.summary(choice.settings, len(plan.nodes))

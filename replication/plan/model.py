@@ -37,6 +37,8 @@ class PlannedClient:
     think_ns: int = 0  # pause after an operation before one that is due right after it
     retries: int = 0  # with a leader: of a write with an unknown outcome, with the same write id
     round_trip_ns: int = 0  # the longest between two places of the cluster
+    # With LOCAL_QUORUM: the nodes of its region. Like a Cassandra driver, it asks no others.
+    local_nodes: tuple[NodeId, ...] = ()
 
 
 class Update(StrEnum):

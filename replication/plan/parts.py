@@ -20,7 +20,7 @@ from replication.plan.model import (
     Update,
 )
 from replication.plan.pairs import Pairs
-from replication.plan.regions import ROUND_TRIPS, longest_round_trip_ns, round_trips
+from replication.plan.regions import ROUND_TRIPS, longest_round_trip_ns, places, round_trips
 from replication.plan.room import (
     ClockSettings,
     Constant,
@@ -52,7 +52,7 @@ from replication.plan.workload import (
     Workload,
     WorkloadKind,
 )
-from replication.promises import Promises
+from replication.promises import LOCAL_QUORUM, Promises
 from replication.protocol import MILLISECOND_NS, Family
 
 SECOND_NS = 1_000 * MILLISECOND_NS
@@ -152,8 +152,13 @@ def clients(document: Document) -> tuple[PlannedClient, ...]:
     homes = nodes_of(document) if isinstance(workload.placement, str) else workload.placement
     think_ns = workload.arrival.think or 0 if workload.arrival is not None else 0
     names, far_ns = clients_of(document), farthest_ns(document)
+    stays_local = LOCAL_QUORUM in workload.consistency.leaderless.values()
+    regions = places(document.cluster.regions, nodes_of(document), {}) if stays_local else {}
+    local = {
+        home: tuple(node for node in regions if regions[node] == regions[home]) for home in homes
+    }
     return tuple(
-        PlannedClient(name, home, workload.route, think_ns, workload.retries, far_ns)
+        PlannedClient(name, home, workload.route, think_ns, workload.retries, far_ns, local[home])
         for name, home in zip(names, cycle(homes), strict=False)
     )
 

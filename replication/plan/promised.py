@@ -11,7 +11,7 @@ from replication.history import OperationKind
 from replication.plan.model import FaultKind
 from replication.plan.pairs import Pairs
 from replication.plan.plan import Plan
-from replication.promises import Promises
+from replication.promises import LOCAL_QUORUM, Promises
 from replication.protocol import Backend, Family
 
 _WEAK_LEVELS = ("local", "one")  # of a read, where there is one order for each key
@@ -36,6 +36,13 @@ def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
     if not {"r", "w"} <= {each.name for each in fields(settings)}:
         return own
     reads, writes = quorums(plan, family, own)
+    if 0 < own.n_per_region < own.n and local_kinds(plan, family) == plan.workload.asked:
+        region = backend.promises(replace(settings, r=reads, w=writes, per_region=False), members)
+        sentence = (
+            f"Within the coordinator's region (LOCAL_QUORUM): {region.sentence} "
+            "A read may miss writes that were acknowledged in another region."
+        )
+        return replace(own, sentence=sentence, fresh=False, overlap=region.overlap)
     if (reads, writes) == (own.r, own.w):
         return own
     asked = backend.promises(replace(settings, r=reads, w=writes), members)
@@ -68,6 +75,11 @@ def _may_purge(plan: Plan, own: Promises) -> bool:
         return False
     settle_ns = own.settling_limit_ns(plan.timing.settle_ns, len(plan.nodes))
     return own.purge_after_ns <= plan.timing.duration_ns + settle_ns
+
+
+def local_kinds(plan: Plan, family: Family) -> set[OperationKind]:
+    """Return the kinds of operations in the workload that ask for LOCAL_QUORUM."""
+    return {kind for kind in plan.workload.asked if plan.consistency(family, kind) == LOCAL_QUORUM}
 
 
 def quorums(plan: Plan, family: Family, own: Promises) -> tuple[int, int]:

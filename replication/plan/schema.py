@@ -135,11 +135,19 @@ class ArrivalTable(Section):
     )
 
 
+def _level(value: object) -> object:
+    """Accept Cassandra's spelling too: "LOCAL_QUORUM" is "local-quorum"."""
+    return value.lower().replace("_", "-") if isinstance(value, str) else value
+
+
+Level: TypeAlias = Annotated[str, BeforeValidator(_level)]
+
+
 class LevelsTable(Section):
     """``workload.consistency``: the levels that requests ask for."""
 
-    leader: dict[str, str] = entry({}, "by kind of operation", {"get": "lease"})
-    leaderless: dict[str, str] = entry({}, "the same", {"get": "one", "put": "quorum"})
+    leader: dict[str, Level] = entry({}, "by kind of operation", {"get": "lease"})
+    leaderless: dict[str, Level] = entry({}, "the same", {"get": "one", "put": "quorum"})
 
 
 class OperationTable(Section):

@@ -8,6 +8,7 @@ from typing import Any, TypeAlias
 from replication.backends.registry import backend_path, on_side
 from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
+from replication.plan.placement import with_placement
 from replication.plan.problems import Path, Problems, path_text
 from replication.plan.reading import read_table
 from replication.plan.reference import settings_table
@@ -63,7 +64,11 @@ def _read_backend(
     if backend is not None:
         path: Path = (family.value, backend.name)
         members = document.cluster.nodes if runs else None
-        settings = read_settings(backend, tables.pop(backend.name, {}), path, members, problems)
+        own: Mapping[str, Any] = tables.pop(backend.name, {})
+        if runs:
+            names = setting_names(backend.settings_type)
+            own = with_placement(document, family, own, names, path, problems)
+        settings = read_settings(backend, own, path, members, problems)
         if settings is not None:
             choice = BackendChoice(name, backend_path(on_side(name, family)), settings)
             promises = backend.promises(settings, document.cluster.nodes)

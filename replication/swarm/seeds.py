@@ -21,6 +21,7 @@ from replication.backends.registry import load_backend
 from replication.batch.workers import Workers, in_order, open_workers
 from replication.errors import ConfigError
 from replication.history import Outcome, Phase
+from replication.plan.placement import places_per_region
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.reading import read_document
@@ -71,7 +72,8 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
         _vary(drawn, document.swarm, stream(first, "swarm", "vary", number))
     changes = [each for each in drawn["fault"] if each["kind"] in OF_MEMBERS]
     comes = changes or drawn["cluster"].get("spares")
-    if comes and any(load_backend(each).fixed_members for each in _backends(document)):
+    fixed = any(load_backend(name).fixed_members for name in _backends(document))
+    if comes and (fixed or places_per_region(drawn)):
         drawn["fault"] = [each for each in drawn["fault"] if each not in changes]
         drawn["cluster"].pop("spares", None)
     return {**drawn, "title": f"{raw.get('title', name)} (seed {seed})"}

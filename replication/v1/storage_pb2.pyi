@@ -48,6 +48,8 @@ class _ConsistencyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Consisten
     """leader: by clock and lease, no message (dissertation §6.4.1)"""
     CONSISTENCY_LOCAL: _Consistency.ValueType  # 7
     """leader: what the asked node has applied; may be stale"""
+    CONSISTENCY_LOCAL_QUORUM: _Consistency.ValueType  # 8
+    """leaderless: a majority of the replicas in the coordinator's region"""
 
 class Consistency(_Consistency, metaclass=_ConsistencyEnumTypeWrapper):
     """Unspecified means the default of the cluster. A level that a backend cannot give is refused with
@@ -69,6 +71,8 @@ CONSISTENCY_LEASE: Consistency.ValueType  # 6
 """leader: by clock and lease, no message (dissertation §6.4.1)"""
 CONSISTENCY_LOCAL: Consistency.ValueType  # 7
 """leader: what the asked node has applied; may be stale"""
+CONSISTENCY_LOCAL_QUORUM: Consistency.ValueType  # 8
+"""leaderless: a majority of the replicas in the coordinator's region"""
 Global___Consistency: _TypeAlias = Consistency  # noqa: Y015
 
 class _Update:

@@ -28,6 +28,7 @@ from replication.analysis.verdicts import (
 )
 from replication.analysis.view import View, begun, end_ns, ended
 from replication.history import Operation, OperationKind, Outcome
+from replication.promises import LOCAL_QUORUM
 
 
 def look(view: View) -> Finding:
@@ -65,6 +66,8 @@ def _is_judged(view: View, read: Operation, most: int) -> bool:
         return False
     if view.history.promises.one_order:
         return not reads_weaker(view, read)
+    if read.consistency == LOCAL_QUORUM:
+        return True
     return 0 < view.history.promises.n < _claimed(view, read) + most
 
 
@@ -138,6 +141,8 @@ def _overlap(view: View, read: Operation, write: Operation) -> bool:
     promises = view.history.promises
     if promises.one_order:
         return True
+    if _in_one_region(view, read, write):
+        return True
     claimed = _claimed(view, write)
     if claimed < min(promises.r, promises.w) and any(
         each.start_ns <= end_ns(read) for each in view.member_changes
@@ -146,10 +151,20 @@ def _overlap(view: View, read: Operation, write: Operation) -> bool:
     return _claimed(view, read) + claimed > promises.n
 
 
+def _in_one_region(view: View, read: Operation, write: Operation) -> bool:
+    """Return whether both operations reached a majority of the replicas of the same region."""
+    if not read.consistency == write.consistency == LOCAL_QUORUM:
+        return False
+    region = view.history.regions.get(read.node or "")
+    return region is not None and region == view.history.regions.get(write.node or "")
+
+
 def _witness(view: View, read: Operation, write: Operation) -> Witness:
     why = f"{words.write(view, write.write_id)} had been {words.effect(view, write)}"
     if not view.history.promises.one_order:
         n, r, w = view.history.promises.n, _claimed(view, read), _claimed(view, write)
+        if _in_one_region(view, read, write):
+            n = view.history.promises.n_per_region
         why += f"; R={r} and W={w} of N={n} replicas were claimed, so one of them had both"
     return words.missed(view, read, why, [write])
 

@@ -1,0 +1,64 @@
+"""Per-region replica placement: tells a backend which nodes share a region."""
+
+from collections.abc import Collection, Mapping
+from typing import Any
+
+from replication.plan.fault_kinds import FaultKind
+from replication.plan.parts import nodes_of
+from replication.plan.problems import Path, Problems
+from replication.plan.reading import read_document
+from replication.plan.regions import places
+from replication.plan.schema import Document
+from replication.promises import LOCAL_QUORUM
+from replication.protocol import Family
+
+_MEMBERSHIP_CHANGES = (FaultKind.JOIN, FaultKind.LEAVE, FaultKind.REPLACE)
+
+
+def places_per_region(tables: dict[str, Any]) -> bool:
+    """Return whether the tables of a valid scenario ask for per-region placement."""
+    document = read_document(tables, Problems(""))
+    return LOCAL_QUORUM in document.workload.consistency.leaderless.values() or any(
+        table.get("per_region") for table in document.leaderless.values()
+    )
+
+
+def with_placement(
+    document: Document,
+    family: Family,
+    table: Mapping[str, Any],
+    names: Collection[str],
+    path: Path,
+    problems: Problems,
+) -> Mapping[str, Any]:
+    """Return the settings ``table`` with ``per_region`` and ``region_members`` filled in.
+
+    LOCAL_QUORUM implies ``per_region``. ``names`` are the settings that the backend has; one
+    without ``per_region`` is left alone, since it refuses the level.
+    """
+    levels = getattr(document.workload.consistency, family.value)
+    local = [kind for kind, level in levels.items() if level == LOCAL_QUORUM]
+    if "per_region" not in names or not (local or table.get("per_region") is True):
+        return table
+    cause: Path = (*path, "per_region")
+    if local:
+        cause = ("workload", "consistency", family.value, local[0])
+    if table.get("per_region") is False:
+        problems.add(
+            cause, f'"{LOCAL_QUORUM}" needs replicas in each region, but per_region = false'
+        )
+        return table
+    if not document.cluster.regions:
+        example = 'cluster.regions = ["us-east", "eu-west"]'
+        what = f'"{LOCAL_QUORUM}"' if local else "per-region placement"
+        problems.add(cause, f"{what} needs regions; set for example {example}")
+        return {**table, "per_region": False}
+    for index, fault in enumerate(document.fault):
+        if fault.kind in _MEMBERSHIP_CHANGES and fault.side in (None, family):
+            reason = f'is not supported with per-region placement (per_region, "{LOCAL_QUORUM}")'
+            problems.add(("fault", index, "kind"), f'"{fault.kind}" {reason}')
+    members: dict[str, list[str]] = {}
+    for node, region in places(document.cluster.regions, nodes_of(document), {}).items():
+        members.setdefault(region, []).append(node)
+    groups = ", ".join(" ".join(nodes) for nodes in members.values())
+    return {"region_members": groups, **table, "per_region": True}

@@ -257,6 +257,7 @@ def test_clients_that_were_too_few_are_named() -> None:
     assert (
         "150/s only while an answer takes less than 66.7 ms; here it took 153 ms" in marks[0].words
     )
+    assert marks[0].words.endswith("set workload.clients to at least 29.")  # 150/s * 153 ms / 0.8
 
 
 def test_a_machine_that_was_too_busy_is_named_and_nothing_is_compared() -> None:

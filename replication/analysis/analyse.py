@@ -8,6 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.checks import CHECKS, convergence, keep_ladder, ladder
+from replication.analysis.clients import effective_policy, tail_latency_causes
 from replication.analysis.explain import explain
 from replication.analysis.failover import failovers
 from replication.analysis.findings import (
@@ -137,6 +138,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         problems=[*history.problems, *view.problems[:5]],
         settings=dict(history.settings),
         configuration=history.configuration,
+        client_policy=effective_policy(view),
+        tail_latency_causes=tail_latency_causes(view),
     )
 
 

@@ -173,6 +173,8 @@ class SideFindings:
     problems: list[str] = field(default_factory=list)
     settings: dict[str, Any] = field(default_factory=dict)
     configuration: str = ""  # for column heads: "N=3 R=2 W=2, strict, siblings"
+    client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
+    tail_latency_causes: list[str] = field(default_factory=list)  # sentences
 
     @property
     def promises_nothing(self) -> bool:

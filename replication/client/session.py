@@ -7,7 +7,9 @@ next step: an attempt, a pause or the end. The caller performs one step at a tim
 unknown outcome is not sent again: it ends as ``unknown``, and a later read may show it. A client
 with ``retries`` does send it again to a cluster with a leader, that many times and with the same
 write id. Whether it then takes effect once depends on the cluster's promises (Raft: ``sessions``).
-After such an attempt a later refusal says nothing about the write.
+After such an attempt a later refusal says nothing about the write. A leaderless cluster gets no
+write twice: another coordinator would store it as a second write. Reports name this difference
+(``plan.client_policy``).
 
 **Where.** Clients of a leader ask the one they know (for the key, if ranges of keys have leaders of
 their own). They follow hints unless these are from an older term, and otherwise try the nodes in
@@ -199,7 +201,7 @@ class Session:
         self._deadline_ns = 0
         self._node: NodeId | None = None  # asked, not yet answered
         self._asked_ns = 0  # when
-        self._last = client.home  # asked last
+        self._first_node = self._last = client.home  # asked first and last
         self._next: NodeId | None = None  # to ask after the pause
         self._round: list[NodeId] = []  # asked since the last pause
         self._pauses = 0
@@ -450,6 +452,8 @@ class Session:
         self._operation.attempts += 1
         if self._operation.attempts > 1:
             self._operation.turned_ns = now_ns
+        else:
+            self._first_node = node
         self._node = self._last = node
         self._asked_ns = now_ns
         self._next = None
@@ -522,6 +526,10 @@ class Session:
         allowed = self.client.retries if self._family is Family.LEADER else 0
         return allowed - self._unsure_attempts
 
+    def _record_first_node(self, operation: Operation) -> None:
+        if operation.attempts and self._first_node != operation.node:
+            operation.first_node = self._first_node
+
     def _give_up(self, now_ns: int) -> Finished:
         operation, error = self._operation, self._error
         assert operation is not None, "an operation is in progress"
@@ -531,6 +539,7 @@ class Session:
         operation.outcome = Outcome.FAIL if sure else Outcome.UNKNOWN
         operation.complete_ns = now_ns
         operation.node = self._last if operation.attempts else None
+        self._record_first_node(operation)
         operation.error, operation.message = error.reason, error.message
         if isinstance(error, NotLeader | LeadershipLost):
             operation.term = error.term
@@ -552,6 +561,7 @@ class Session:
         operation.outcome = Outcome.OK
         operation.complete_ns = now_ns
         record_response(operation, response, node)
+        self._record_first_node(operation)
         if (carried := carried_after(operation, response, self._sent)) is not None:
             self._carried[operation.key] = carried
         if isinstance(response, storage_pb2.TransactResponse):

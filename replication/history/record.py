@@ -89,6 +89,7 @@ class Operation:
     redirects: int = 0  # attempts that ended in NotLeader
     repeats: int = 0  # writes: attempts after one that may have taken effect
     turned_ns: int | None = None  # when the last attempt was sent, if it was not the first
+    first_node: str | None = None  # that the client asked first, if that is not `node`
 
     @property
     def is_preload(self) -> bool:
@@ -235,6 +236,7 @@ class History:
     wall_start_ns: int = 0  # Unix time of time 0
     settings: dict[str, Any] = field(default_factory=dict)
     configuration: str = ""  # the settings that decide the result, for column heads
+    client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
     interrupted: bool = False
     problems: list[str] = field(default_factory=list)  # what broke the run itself
     conditions: str = ""  # of a real database: who fails over, and what is not at its default

@@ -10,6 +10,7 @@ from dataclasses import dataclass, field
 
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Verdict
 from replication.report import formats
+from replication.report.clients import client_remarks
 
 _SENTENCES = re.compile(r"(?<=\.) ")
 
@@ -178,7 +179,7 @@ def remarks(found: Sequence[RunFindings]) -> list[str]:
         if new := [each for each in sentences if each not in before]:
             words.append(f"{title}: {' '.join(new)}")
             before.update(dict.fromkeys(new))
-    return words
+    return [*words, *client_remarks(found)]
 
 
 def missed_words(verdicts: Sequence[Verdict]) -> str:

@@ -2,6 +2,7 @@
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
+from math import ceil
 from typing import Any
 
 from replication.analysis.findings import Coverage, RunFindings, SideFindings, Verdict, Witness
@@ -299,12 +300,13 @@ def _client_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
     each_ns = driver.clients * load_ns / driver.planned
     per_s = driver.planned * formats.SECOND_NS / load_ns
     if took_ns > CLIENT_SHARE_MAX * each_ns:
+        needed = ceil(driver.clients * took_ns / (CLIENT_SHARE_MAX * each_ns))
         nearly = "nearly as long, " if took_ns < each_ns else ""
         words = (
             f"{formats.plural(driver.clients, 'client')} carry {formats.rate(per_s)} only while an "
             f"answer takes less than {formats.duration_ns(each_ns)}; here it took "
             f"{nearly}{formats.duration_ns(took_ns)}. What was not served may be the clients' "
-            "doing: leave workload.clients out."
+            f"doing: set workload.clients to at least {needed}."
         )
         yield TrustMark(name, words, True)
 

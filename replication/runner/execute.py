@@ -18,6 +18,7 @@ from replication.client.session import Session
 from replication.errors import ReplicationError
 from replication.history import History, Outcome, Phase
 from replication.history.delays import quiet_times, undisturbed
+from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
@@ -150,6 +151,7 @@ class Side:
             wall_start_ns=system.clock.unix_ns(),
             settings=asdict(choice.settings),
             configuration=configuration(plan, family, backend),
+            client_policy=client_policy(plan, family, has_leader=promises.has_leader),
         )
 
     @property

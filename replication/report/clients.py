@@ -1,0 +1,49 @@
+"""Remarks on clients: how they differed between the sides, and what caused slow requests."""
+
+from collections.abc import Iterator, Sequence
+
+from replication.analysis.findings import RunFindings, SideFindings
+from replication.plan import client_policy
+
+_TO_EQUALISE = {
+    client_policy.READ_MODIFY_WRITE: "workload.update selects the method of each side.",
+    client_policy.TRANSACTIONS: "workload.atomic = false makes them equal.",
+    client_policy.WRITE_RETRIES: "workload.retries = 0 makes them equal.",
+}
+
+
+def client_remarks(runs: Sequence[RunFindings]) -> list[str]:
+    """Return the client differences between the systems of ``runs``, then the latency causes."""
+    sides = [side for run in runs for side in run.sides.values()]
+    return [*_differences(sides), *_causes(runs)]
+
+
+def _differences(sides: Sequence[SideFindings]) -> Iterator[str]:
+    values: dict[str, dict[str, dict[str, None]]] = {}  # by subject and system; ordered sets
+    for side in sides:
+        for subject, value in side.client_policy.items():
+            values.setdefault(subject, {}).setdefault(side.title, {})[value] = None
+    for subject, by_system in values.items():
+        if len({frozenset(used) for used in by_system.values()}) > 1:
+            listed = "; ".join(
+                f"{' or '.join(used)} with {title}" for title, used in by_system.items()
+            )
+            yield f"{subject}: {listed}. {_TO_EQUALISE.get(subject, '')}".rstrip()
+
+
+def _causes(runs: Sequence[RunFindings]) -> Iterator[str]:
+    """Yield the causes of each variant and side, from the first seed that has any."""
+    several_variants = len({run.name for run in runs}) > 1
+    several_seeds = len({run.seed for run in runs}) > 1
+    reported: set[tuple[str, str]] = set()
+    for run in runs:
+        for family, side in run.sides.items():
+            if not side.tail_latency_causes or (run.name, family) in reported:
+                continue
+            reported.add((run.name, family))
+            name = side.title
+            if several_variants:
+                name += f", {run.name.partition(':')[2] or run.name}"
+            if several_seeds:
+                name += f", seed {run.seed}"
+            yield from (f"{name}: {cause}" for cause in side.tail_latency_causes)

@@ -1,0 +1,90 @@
+"""Reports name the client differences between the sides, and the cause of a slow tail."""
+
+from io import StringIO
+from pathlib import Path
+
+import pytest
+from rich.console import Console
+
+from replication.analysis.analyse import RunHeader, analyse_run
+from replication.analysis.findings import RunFindings
+from replication.plan.load import load_scenario
+from replication.report import page, terminal, variants
+from replication.report.clients import client_remarks
+from replication.report.summary import summarize
+from replication.simulation.execute import simulate
+
+SCENARIO = """
+title = "Clients"
+question = "Are they the same?"
+run = { duration = "2s", warmup = "0s" }
+cluster = { nodes = 3 }
+workload = { arrival = { kind = "open", rate = "60/s" }, keys = { count = 10 }, clients = 6 }
+"""
+SLOW_DISK = 'fault=[{kind="disk", effect="slow", delay="60ms", target="n2", at="0.5s", for="1.4s"}]'
+NO_QUORUM = 'fault=[{kind="kill", target="n2", at="0.2s"}, {kind="kill", target="n3", at="0.2s"}]'
+COUNTER = "workload.kind=counter"
+
+
+def run(folder: Path, *overrides: str) -> RunFindings:
+    path = folder / "clients.toml"
+    path.write_text(SCENARIO)
+    plan = load_scenario(path, overrides).plan
+    histories = {family.value: simulate(plan, family).history for family in plan.families}
+    return analyse_run(RunHeader("clients", "Clients", "", plan.seed, 0, {}, ""), histories)
+
+
+@pytest.mark.parametrize(
+    "overrides",
+    [
+        [],
+        [COUNTER, "workload.update.leader=put"],
+        [COUNTER, "workload.update.leaderless=compare-and-set"],
+        [NO_QUORUM, "workload.route=pinned"],
+    ],
+)
+def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> None:
+    assert client_remarks([run(tmp_path, *overrides)]) == []
+
+
+@pytest.mark.parametrize(
+    ("override", "expected"),
+    [
+        ("workload.retries=2", "unknown outcome: 2 with Raft; 0 with Dynamo."),
+        ("workload.consistency.leader.get=local", "get at local with Raft; default with Dynamo."),
+        (NO_QUORUM, "retried until the timeout with Raft; not retried with Dynamo."),
+    ],
+)
+def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> None:
+    (remark,) = client_remarks([run(tmp_path, override)])
+    assert expected in remark
+
+
+def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:
+    findings = run(tmp_path, COUNTER)
+    summary = summarize(findings)
+    short, table = StringIO(), StringIO()
+    terminal.print_answer(Console(file=short), summary)
+    variants.print_table(Console(file=table), [findings, findings])
+    for text in (
+        short.getvalue(),
+        table.getvalue(),
+        page.page(summary),
+        page.markdown(summary),
+        variants.markdown_table([findings]),
+        variants.comparison([findings, findings]),
+    ):
+        remark = "Read-modify-write: compare-and-set with Raft; put with Dynamo."
+        assert " ".join(text.split()).count(remark) == 1
+
+
+@pytest.mark.parametrize(("w", "needs_slow_replica"), [(2, False), (3, True)])
+def test_slow_disk_remark_names_the_cause(tmp_path: Path, w: int, needs_slow_replica: bool) -> None:
+    (remark,) = client_remarks([run(tmp_path, SLOW_DISK, f"leaderless.dynamo.w={w}")])
+    assert remark.startswith("Dynamo: ")
+    assert "went through n2" in remark
+    assert ("needed n2 for their quorum" in remark) == needs_slow_replica
+
+
+def test_slow_disk_that_the_quorum_masks_gets_no_remark(tmp_path: Path) -> None:
+    assert client_remarks([run(tmp_path, SLOW_DISK, 'workload.placement=["n1", "n3"]')]) == []

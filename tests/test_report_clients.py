@@ -88,3 +88,19 @@ def test_slow_disk_remark_names_the_cause(tmp_path: Path, w: int, needs_slow_rep
 
 def test_slow_disk_that_the_quorum_masks_gets_no_remark(tmp_path: Path) -> None:
     assert client_remarks([run(tmp_path, SLOW_DISK, 'workload.placement=["n1", "n3"]')]) == []
+
+
+@pytest.mark.parametrize("nodes", [3, 5])
+def test_forwarding_is_named_only_where_requests_are_forwarded(tmp_path: Path, nodes: int) -> None:
+    delay = 'fault=[{kind="delay", delay="20ms", target="all", at="0.2s", for="1.7s"}]'
+    remarks = client_remarks([run(tmp_path, delay, f"cluster.nodes={nodes}")])
+    assert ["forwarding adds a round trip" in remark for remark in remarks] == [True] * (nodes > 3)
+
+
+def test_dynamo_acknowledges_every_request_under_message_loss(tmp_path: Path) -> None:
+    loss = 'fault=[{kind="loss", loss=0.1, target="all", at="0.2s", for="1.7s"}]'
+    scenario = (loss, "cluster.nodes=5", "run.side=leaderless")
+    for retransmit, all_acknowledged in (("50ms", True), ("0s", False)):
+        findings = run(tmp_path, *scenario, f"leaderless.dynamo.retransmit={retransmit}")
+        outcomes = findings.sides["leaderless"].operations
+        assert (outcomes["ok"] == sum(outcomes.values())) == all_acknowledged

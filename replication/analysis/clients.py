@@ -1,6 +1,6 @@
 """How clients and request routing affected a side's results."""
 
-from statistics import median
+from statistics import fmean, median
 
 from replication.analysis.view import View
 from replication.errors import QuorumUnreachable
@@ -13,6 +13,9 @@ from replication.protocol import MILLISECOND_NS, Family
 SLOW_FACTOR = 2
 SLOW_MARGIN_NS = 10 * MILLISECOND_NS
 TAIL_FRACTION = 0.01  # fewer slow requests do not reach the 99th percentile
+FORWARDING_COST_NS_MIN = 5 * MILLISECOND_NS  # that a network fault adds to the mean latency
+FORWARDING_FACTOR_MIN = 1.25  # mean latency of forwarded requests over that of the others
+REQUESTS_MIN = 20  # for a mean
 
 
 def effective_policy(view: View) -> dict[str, str]:
@@ -25,18 +28,50 @@ def effective_policy(view: View) -> dict[str, str]:
 
 
 def tail_latency_causes(view: View) -> list[str]:
-    """Return a sentence for each disk fault that explains a quorum store's tail latency.
+    """Return a sentence for each disk or network fault that a quorum store did not mask.
 
     A quorum is expected to mask a slow replica, so a reader needs to know when it does not.
     """
     if not any(operation.replicas for operation in view.operations):
         return []
-    faults = [
-        fault
+    explainers = {"disk": _slow_disk_cause, "loss": _forwarding_cause, "delay": _forwarding_cause}
+    causes = (
+        explainers[fault.kind](view, fault)
         for fault in view.history.faults
-        if fault.kind == "disk" and fault.effective and not fault.takes_down
-    ]
-    return [cause for fault in faults if (cause := _slow_disk_cause(view, fault))]
+        if fault.kind in explainers and fault.effective and not fault.takes_down
+    )
+    return [cause for cause in causes if cause]
+
+
+def _forwarding_cause(view: View, fault: FaultRecord) -> str | None:
+    start_ns, end_ns = fault.injected_ns or 0, fault.healed_ns or view.history.load_end_ns
+    during = _mean_latencies_ns(view, start_ns, end_ns)
+    if during is None:
+        return None
+    forwarded_ns, direct_ns = during
+    before = _mean_latencies_ns(view, 0, start_ns) or (0, 0)
+    added_ns = forwarded_ns - direct_ns - (before[0] - before[1])
+    if added_ns < FORWARDING_COST_NS_MIN or forwarded_ns < FORWARDING_FACTOR_MIN * direct_ns:
+        return None
+    return (
+        f"during the {fault.kind} fault, requests forwarded to a replica of their key took "
+        f"{forwarded_ns / MILLISECOND_NS:.0f} ms on average and the others "
+        f"{direct_ns / MILLISECOND_NS:.0f} ms: forwarding adds a round trip that no quorum masks."
+    )
+
+
+def _mean_latencies_ns(view: View, start_ns: int, end_ns: int) -> tuple[float, float] | None:
+    """Return the means of forwarded and of direct first attempts; None if either has too few."""
+    forwarded: list[int] = []
+    direct: list[int] = []
+    for operation in view.operations:
+        served = operation.outcome is Outcome.OK and operation.attempts == 1
+        if served and start_ns <= operation.invoke_ns < end_ns:
+            latency_ns = (operation.complete_ns or 0) - operation.invoke_ns
+            (forwarded if operation.first_node else direct).append(latency_ns)
+    if min(len(forwarded), len(direct)) < REQUESTS_MIN:
+        return None
+    return fmean(forwarded), fmean(direct)
 
 
 def _slow_disk_cause(view: View, fault: FaultRecord) -> str | None:

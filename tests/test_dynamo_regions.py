@@ -16,6 +16,7 @@ from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 from replication.simulation.execute import simulate
+from replication.swarm.seeds import plan_of
 
 ROUND_TRIP_NS = 80_000_000
 TABLES: dict[str, Any] = {
@@ -139,6 +140,13 @@ def test_a_client_fails_over_within_its_region() -> None:
     assert all(history.regions[op.node or ""] == history.regions[op.client] for op in served)
     after = [op for op in served if op.invoke_ns > (history.faults[0].injected_ns or 0)]
     assert any(history.clients[op.client] == "n1" for op in after)
+
+
+def test_random_scenarios_keep_the_level_and_draw_no_membership_changes() -> None:
+    tables = {**TABLES, "swarm": {"nodes": [6], "fault_kinds": ["join", "leave"]}}
+    drawn = plan_of(tables, "regions", 1)
+    assert drawn.consistency(Family.LEADERLESS, OperationKind.GET) == "local-quorum"
+    assert drawn.faults == ()
 
 
 @pytest.mark.parametrize(

@@ -135,12 +135,12 @@ class ArrivalTable(Section):
     )
 
 
-def _level(value: object) -> object:
-    """Accept Cassandra's spelling too: "LOCAL_QUORUM" is "local-quorum"."""
+def level_spelling(value: object) -> object:
+    """Return the canonical spelling of a level: "local-quorum" for "LOCAL_QUORUM"."""
     return value.lower().replace("_", "-") if isinstance(value, str) else value
 
 
-Level: TypeAlias = Annotated[str, BeforeValidator(_level)]
+Level: TypeAlias = Annotated[str, BeforeValidator(level_spelling)]
 
 
 class LevelsTable(Section):

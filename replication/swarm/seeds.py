@@ -26,7 +26,13 @@ from replication.plan.plan import Plan
 from replication.plan.problems import Problems
 from replication.plan.reading import read_document
 from replication.plan.scenario import read_scenario
-from replication.plan.schema import Choices, ScenarioDocument, SwarmMachineKind, SwarmTable
+from replication.plan.schema import (
+    Choices,
+    ScenarioDocument,
+    SwarmMachineKind,
+    SwarmTable,
+    level_spelling,
+)
 from replication.plan.units import duration_ns, duration_text
 from replication.plan.workload import stream
 from replication.protocol import MILLISECOND_NS, Family, level_name
@@ -127,7 +133,7 @@ def _backends(document: ScenarioDocument) -> tuple[str, str]:
 def _offered(levels: Tables, backend: str) -> Tables:
     """Return the levels that a backend has: a swarm is drawn for whatever backend is chosen."""
     offered = {level_name(each) for each in load_backend(backend).consistencies}
-    return {kind: level for kind, level in levels.items() if level in offered}
+    return {kind: level for kind, level in levels.items() if level_spelling(level) in offered}
 
 
 def _between(rng: Random, bounds: list[int]) -> int:

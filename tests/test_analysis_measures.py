@@ -3,12 +3,11 @@
 from itertools import pairwise
 from random import Random
 
-import numpy as np
 import pytest
 
 from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
-from replication.analysis.latency import POINTS_MAX, nearest_rank, outages
+from replication.analysis.latency import POINTS_MAX, nearest_rank
 from replication.analysis.records.service import Failover
 from replication.analysis.staleness import stale_reads
 from replication.analysis.view import View
@@ -27,18 +26,6 @@ def loaded(script: Script, *spans: tuple[float, float], every: float = 10) -> No
 
 
 # Availability.
-
-
-def test_an_outage_begins_when_somebody_asks_and_lasts_until_anybody_is_answered() -> None:
-    def found(intended: list[int], acknowledged: list[int]) -> list[tuple[int, int]]:
-        moments = np.array(intended, np.int64), np.array(acknowledged, np.int64)
-        begins, lengths = outages(*moments, 0, 60)
-        return list(zip(begins.tolist(), lengths.tolist(), strict=True))
-
-    assert found([8, 18, 40], [10, 20, 50]) == [(8, 2), (18, 2), (40, 10), (60, 0)]
-    assert found([8, 9, 40], [10, 50]) == [(8, 2), (40, 10), (60, 0)]  # one is never answered
-    assert found([5, 7], []) == [(5, 55)]
-    assert found([], []) == [(60, 0)]
 
 
 def test_outcomes_are_counted_while_measuring() -> None:
@@ -65,7 +52,8 @@ def test_outcomes_are_counted_while_measuring() -> None:
 def test_the_longest_outage_is_found_among_all_operations_of_a_kind() -> None:
     script = Script(load_ms=1_000)
     loaded(script, (0, 300), (500, 1_000))
-    script.write("c2", "k", 310, None, outcome=UNKNOWN)
+    for start in range(310, 500, 10):
+        script.write("c2", "k", start, None, outcome=UNKNOWN)
     writes = analyse(script.history).availability["writes"]
     assert writes.longest_outage_ns == 191 * MS  # 310 to 501
     never = Script(load_ms=1_000)
@@ -90,7 +78,7 @@ def test_both_sides_of_a_partition_are_measured_apart_while_it_lasts() -> None:
     majority = found["writes of the majority during fault 1"]
     assert (minority.ok, minority.fail, minority.longest_outage_ns) == (0, 6, 270 * MS)
     assert (majority.ok, majority.fail, majority.ok_share) == (6, 0, 1)
-    assert majority.longest_outage_ns == 2 * MS
+    assert majority.longest_outage_ns == 0
     assert found["reads of the minority during fault 1"].ok_share is None
     script.history.faults[0].sides = [["n1", "n2"], ["n3", "n4", "n5"]]  # clients by their home
     assert analyse(script.history).availability == found
@@ -398,6 +386,6 @@ def test_a_leaderless_side_has_the_steps_that_exist() -> None:
         "back to 95 %": 1,
     }
     assert ledger.steps[0].detail == "n3 suspected n1 after 510 ms of silence"
-    assert ledger.write_outage_ns == 1 * MS
+    assert ledger.write_outage_ns == 0
     assert not ledger.left_the_leader_alone
     assert ledger.elections == 0

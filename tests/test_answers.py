@@ -9,6 +9,7 @@ from replication.analysis.analyse import analyse
 from replication.analysis.findings import SideFindings
 from replication.analysis.headline import answer
 from replication.analysis.measures import written
+from replication.analysis.records.windows import ALL_CLIENTS, RequestMetrics, WindowMetrics
 from replication.backends.registry import load_backend
 from replication.plan.load import list_scenarios, load_scenario
 from replication.plan.measures import MEASURES, Unit, answer_problems, unit_ns
@@ -63,10 +64,13 @@ def test_stale_reads_are_told_whatever_the_question_was() -> None:
 
 def test_work_that_was_refused_without_an_outage_is_told() -> None:
     def refuse(side: SideFindings) -> None:
-        side.availability["writes"].ok_share = 0.72
+        writes = RequestMetrics(due=100, ok=72, fail=28, ok_share=0.72)
+        side.windows = [
+            WindowMetrics("during", 0, "during", ALL_CLIENTS, 3 * 10**9, writes, writes)
+        ]
         side.availability["writes"].longest_outage_ns = 209_000_000
 
-    assert "Raft acknowledged only 72.0 % of all writes." in answer(OUTAGE, sides(refuse))
+    assert "During the fault, Raft acknowledged 72.0 % of writes." in answer(OUTAGE, sides(refuse))
 
 
 def test_a_second_side_is_said_in_short_where_that_is_clear() -> None:

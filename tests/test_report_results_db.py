@@ -3,10 +3,12 @@
 import sqlite3
 import threading
 from contextlib import closing
+from dataclasses import replace
 from pathlib import Path
 
 import pytest
 
+from replication.analysis.analyse import analyse
 from replication.analysis.findings import RunFindings, Rung, Verdict
 from replication.analysis.records.data import AppearedWrite, StaleRead
 from replication.analysis.records.service import (
@@ -28,6 +30,7 @@ from replication.report import results_db
 from replication.report.results_db import SCHEMA_VERSION
 from tests.support import findings_sample as sample
 from tests.support import pictures_sample
+from tests.support.histories import Script
 
 RUN = "20261123T215503Z-leader-crash-7"
 
@@ -82,6 +85,12 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
     results_db.import_run(path, RUN, with_everything())
     results_db.import_run(path, "writers", sample.split_writers("lww"))
     results_db.import_run(path, "keys", pictures_sample.conflicting_key())
+    script = Script()
+    script.fault("kill", ["n1"], 300, 600)
+    script.write("c1", "k", 400, 401)
+    results_db.import_run(
+        path, "windows", replace(with_everything(), sides={"leader": analyse(script.history)})
+    )
     results_db.import_run(path, "quorums", pictures_sample.partial_quorums())
     tables = names(path, "table")
     assert {"findings", "findings_witnesses", "failovers_steps", "conflicts_vanished"} < {*tables}

@@ -129,7 +129,7 @@ def test_it_is_short_and_its_faults_leave_time_to_recover(name: str) -> None:
         ([], {"conflicts"}),
         (["w=1", "r=1"], {"conflicts"}),
         (["w=1", "r=1", "versions=lww"], {"vanished-writes"}),
-        (["versions=lww"], set()),
+        (["w=2", "r=2", "versions=lww"], set()),
     ],
 )
 def test_split_writers_expects_of_each_variant_what_it_can_give(

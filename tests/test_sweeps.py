@@ -29,7 +29,8 @@ def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(fold
 
     alone = simulate(load_scenario("leader-crash", [*CRASH, "w=1"]), seed=1).sides["leaderless"]
     assert rows[3]["write-p50"] == alone.writes.p50_ms
-    assert rows[3]["write-outage"] == (measure(alone, "write-outage") or 0) / 1e6 > 0
+    resolution = "write-outage-resolution"
+    assert rows[3][resolution] == (measure(alone, resolution) or 0) / 1e6 > 0
     # W is nothing to a leader: it has the same row beside each.
     assert {**rows[0], "w": 3} == rows[4]
 

@@ -12,6 +12,7 @@ from replication.analysis.clients import effective_policy, tail_latency_causes
 from replication.analysis.explain import explain
 from replication.analysis.failover import failovers
 from replication.analysis.findings import (
+    METRIC_DEFINITIONS,
     ExpectationResult,
     Finding,
     RunFindings,
@@ -39,6 +40,7 @@ from replication.analysis.traffic import bytes_between_regions
 from replication.analysis.upkeep import gossip, handoffs, member_changes, snapshots
 from replication.analysis.verdicts import reads_show_writes, unserved
 from replication.analysis.view import View
+from replication.analysis.windows import fault_windows
 from replication.history import History, Outcome, Phase
 from replication.plan.describe import expectation_words
 from replication.plan.measures import find_measure
@@ -95,6 +97,8 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         findings=findings,
         reads=percentiles(view, writes=False),
         writes=percentiles(view, writes=True),
+        windows=fault_windows(view),
+        control=history.control_windows is not None,
         regions=regions(view),
         leader_regions=leader_regions(view),
         availability=availability(view),
@@ -198,6 +202,7 @@ def analyse_run(
         answer_form=header.answer,
         remark=header.remark,
         measures=list(header.measures),
+        metric_definitions=METRIC_DEFINITIONS,
     )
 
 

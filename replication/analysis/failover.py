@@ -35,8 +35,9 @@ from numpy.typing import NDArray
 
 from replication.analysis import pictures, words
 from replication.analysis.checks.durability import dropped_writes
-from replication.analysis.latency import nearest_rank, outages
+from replication.analysis.latency import nearest_rank
 from replication.analysis.leadership import Turn, disables, elections, lasts_at, roles, struck_nodes
+from replication.analysis.outages import outages
 from replication.analysis.records.service import (
     Failover,
     FailoverPrediction,
@@ -311,15 +312,18 @@ def _count(view: View, case: _Case, ledger: Failover, end_ns: int) -> None:
 
 def _outage(view: View, case: _Case, kind: Mask) -> int:
     """Return the longest outage that includes the fault or began during it."""
-    loaded = view.columns
-    begins, lengths = outages(
-        loaded.intended[kind],
-        loaded.complete[kind & loaded.ok],
-        view.history.load_start_ns,
-        view.history.load_end_ns,
+    history = view.history
+    found = outages(
+        view, kind & view.columns.measured, history.measure_start_ns, history.load_end_ns
     )
-    chosen = (begins + lengths > case.at_ns) & (begins <= case.window.end_ns)
-    return int(lengths[chosen].max(initial=0))
+    return max(
+        (
+            outage.duration_ns
+            for outage in found
+            if outage.end_ns > case.at_ns and outage.start_ns <= case.window.end_ns
+        ),
+        default=0,
+    )
 
 
 def _follow_old_leader(view: View, case: _Case, leader: str, ledger: Failover) -> None:

@@ -35,6 +35,7 @@ from replication.analysis.records.service import (
     SplitBrain,
     StandbyNote,
 )
+from replication.analysis.records.windows import ALL_CLIENTS, WindowMetrics
 from replication.errors import ConfigError, check_format
 from replication.history import DriverReport, FaultRecord, MachineReport
 
@@ -136,6 +137,8 @@ class SideFindings:
     faults: list[FaultRecord]
     roles: list[RolePeriod]
     latency_points: list[LatencyPoint]
+    windows: list[WindowMetrics] = field(default_factory=list)  # before, during and after faults
+    control: bool = False  # a control run: the scenario's faults were not injected
     regions: list[Region] = field(default_factory=list)
     leader_regions: list[str] = field(default_factory=list)  # where it was, in order of time
     split_brains: list[SplitBrain] = field(default_factory=list)
@@ -175,6 +178,12 @@ class SideFindings:
     configuration: str = ""  # for column heads: "N=3 R=2 W=2, strict, siblings"
     client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
     tail_latency_causes: list[str] = field(default_factory=list)  # sentences
+
+    @property
+    def client_groups(self) -> list[str]:
+        """The regions that have windows of their own, or else the sides of the partition."""
+        groups = [w.clients for w in self.windows if not w.fault and w.clients != ALL_CLIENTS]
+        return [region.name for region in self.regions if groups] or list(dict.fromkeys(groups))
 
     @property
     def promises_nothing(self) -> bool:
@@ -220,9 +229,17 @@ class RunFindings:
     answer_form: str = ""  # with measures in place of their values, for any sides
     remark: str = ""  # a sentence that belongs to the figures
     measures: list[str] = field(default_factory=list)  # that the question is about, by name
+    metric_definitions: int = 1  # compare metrics only between runs with the same number
+
+    @property
+    def control(self) -> bool:
+        """Whether this is a control run, in which the scenario's faults were not injected."""
+        return any(side.control for side in self.sides.values())
 
 
-FORMAT = 2  # of findings.json; 1 had more of what only its page drew
+FORMAT = 3  # of findings.json
+# Raised when a metric keeps its name and changes its meaning (see docs/results.md).
+METRIC_DEFINITIONS = 2
 
 
 def findings_to_json(run: RunFindings) -> str:

@@ -5,15 +5,29 @@ brackets that name it.
 """
 
 import re
-from collections.abc import Mapping
+from collections.abc import Iterable, Iterator, Mapping
 
+from replication.analysis.availability_headline import (
+    no_outage,
+    outage_metrics,
+    partial_availability,
+)
 from replication.analysis.caveats import caveats
 from replication.analysis.findings import SideFindings
 from replication.analysis.loss_headline import counted, with_loss_kinds
-from replication.analysis.measures import have_other_disks, measure, written
-from replication.plan.measures import EACH_SIDE, FIELD, LEADER_REGION, SYSTEM, find_measure
+from replication.analysis.measures import NO_OUTAGE, have_other_disks, measure, values, written
+from replication.plan.measures import (
+    EACH_SIDE,
+    FIELD,
+    LEADER_REGION,
+    SYSTEM,
+    find_measure,
+    metrics_in,
+)
 
 BUSY = "This machine was too busy: times and shares say nothing about either side."
+CONTROL = "Control run, without faults:"
+_NEVER_HIDDEN = ("write-outage", "lost-writes", "lost-updates", "lww-discarded", "stale-reads")
 _SENTENCES = re.compile(r"(?<=\.) ")
 _JOINED = re.compile(r", | and | or ")  # a clause that says several things
 _AFTER_SYSTEM = re.compile(r"(?<=\{system\})[^{]+(?=\{)")
@@ -35,7 +49,24 @@ def answer(template: str, sides: Mapping[str, SideFindings]) -> str:
     if have_other_disks(sides.values()):
         template = " ".join(each for each in _SENTENCES.split(template) if not _is_timed(each))
     said = _filled(template, sides) if template else ""
-    return " ".join([*broke, *([said] if said else []), *caveats(template, sides)])
+    partial = partial_availability(template, sides)
+    sentences = [*broke, *([said] if said else []), *partial, *caveats(template, sides)]
+    sentences += _hidden_by_medians(sides.values())
+    if sentences and any(side.control for side in sides.values()):
+        sentences.insert(0, CONTROL)
+    return " ".join(sentences)
+
+
+def _hidden_by_medians(sides: Iterable[SideFindings]) -> Iterator[str]:
+    """Yield data loss and outages that occurred with too few seeds to show in the median."""
+    for side in sides:
+        for metric in filter(None, map(find_measure, _NEVER_HIDDEN)):
+            found = values(side, metric.name)
+            if any(found) and not round(measure(side, metric.name) or 0):
+                yield (
+                    f"{side.title}, {metric.label}: up to {written(metric.name, max(found))} "
+                    f"in {sum(map(bool, found))} of {len(found)} seeds."
+                )
 
 
 def _is_about_data(sentence: str) -> bool:
@@ -55,13 +86,25 @@ def _filled(template: str, sides: Mapping[str, SideFindings]) -> str:
     said = []
     for sentence in _SENTENCES.split(template):
         text = sentence
+        outages = outage_metrics(sentence)
+        # "Unavailable for 0 ms" is no statement, so such a side gets a sentence of its own.
+        unaffected = {
+            name: side
+            for name, side in sides.items()
+            if outages and all(measure(side, outage.name) == 0 for outage in outages)
+        }
+        only_outages = len(outages) == len(metrics_in(sentence))
+        subjects = {
+            name: s for name, s in sides.items() if not (only_outages and name in unaffected)
+        }
         for part in EACH_SIDE.findall(sentence):
-            clauses = _clauses(part, sides)
+            clauses = _clauses(part, subjects)
             if not clauses:
                 break
             text = text.replace(f"[{part}]", ("; " if _JOINED.search(part) else ", ").join(clauses))
         else:
             said.append(text[:1].upper() + text[1:])
+        said += (no_outage(side, outages) for side in unaffected.values())
     return " ".join(said)
 
 
@@ -101,7 +144,8 @@ def _value(field: re.Match[str], side: SideFindings, *, short: bool) -> str | No
     if value is None:
         return None
     if not noun:
-        return written(name, value)
+        text = written(name, value)
+        return "0 ms" if text == NO_OUTAGE else text
     if noun == "time" and value in _TIMES:
         return _TIMES[int(value)]
     if value or noun == "time" or field.string[: field.start()].endswith(" of "):

@@ -7,11 +7,13 @@ groups have the same names on both sides of a comparison.
 
 from collections.abc import Collection, Sequence
 from itertools import groupby
+from operator import attrgetter
 
 import numpy as np
 from numpy.typing import NDArray
 
 from replication.analysis.leadership import nodes_on_sides, role_periods
+from replication.analysis.outages import outages, resolution_ns, served
 from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
 from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Columns, Mask, Times, View
 from replication.history import FaultRecord
@@ -36,16 +38,17 @@ def percentiles(view: View, *, writes: bool, of: Collection[str] | None = None) 
     """
     loaded = view.columns
     chosen = loaded.measured & (loaded.write == writes)
-    return _percentiles(loaded, chosen if of is None else chosen & loaded.of(of))
+    return latencies(loaded, chosen if of is None else chosen & loaded.of(of))
 
 
 def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
     """Return the latencies of all operations that were acknowledged in an interval."""
     ended = view.columns.complete
-    return _percentiles(view.columns, (ended >= start_ns) & (ended <= end_ns))
+    return latencies(view.columns, (ended >= start_ns) & (ended <= end_ns))
 
 
-def _percentiles(loaded: Columns, chosen: Mask) -> Percentiles:
+def latencies(loaded: Columns, chosen: Mask) -> Percentiles:
+    """Return the latency percentiles of the acknowledged requests among ``chosen``."""
     chosen = chosen & loaded.ok
     taken = np.sort(loaded.complete[chosen] - loaded.intended[chosen])
     if not len(taken):
@@ -54,19 +57,31 @@ def _percentiles(loaded: Columns, chosen: Mask) -> Percentiles:
     return Percentiles(len(taken), *at)
 
 
-def regions(view: View) -> list[Region]:
-    """Return the regions with clients, in the order of the nodes; empty without regions.
+def region_clients(view: View) -> dict[str, list[str]]:
+    """Return the clients of each region that has some, in the order of the nodes.
 
     A client is in the region of its home node.
     """
     history = view.history
-    found = []
-    for name in dict.fromkeys(history.regions.get(node, "") for node in history.nodes):
-        clients = {each for each in history.clients if history.regions.get(each) == name}
-        if clients:
-            reads, writes = (percentiles(view, writes=each, of=clients) for each in (False, True))
-            found.append(Region(name, len(clients), reads, writes))
-    return found
+    names = dict.fromkeys(history.regions.get(node, "") for node in history.nodes)
+    clients = {
+        name: [client for client in history.clients if history.regions.get(client) == name]
+        for name in names
+    }
+    return {name: local for name, local in clients.items() if local}
+
+
+def regions(view: View) -> list[Region]:
+    """Return the latencies of each region with clients; empty without regions."""
+    return [
+        Region(
+            name,
+            len(clients),
+            percentiles(view, writes=False, of=clients),
+            percentiles(view, writes=True, of=clients),
+        )
+        for name, clients in region_clients(view).items()
+    ]
 
 
 def leader_regions(view: View) -> list[str]:
@@ -124,12 +139,12 @@ def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
     thinned = None
     if len(order) > POINTS_MAX:
         order, thinned = _thinned(loaded, order, taken)
-    chosen = ((loaded.operations[index], int(taken[index])) for index in order.tolist())
+    shown = (loaded.operations[index] for index in order.tolist())
     points = [
-        LatencyPoint(
-            each.intended_ns, taken_ns / 1e6, each.outcome.value, each.kind.value, each.index
+        LatencyPoint(due_ns, taken_ns / 1e6, op.outcome.value, op.kind.value, op.index)
+        for op, due_ns, taken_ns in zip(
+            shown, loaded.intended[order].tolist(), taken[order].tolist(), strict=True
         )
-        for each, taken_ns in chosen
     ]
     return points, thinned
 
@@ -157,6 +172,7 @@ def _evenly(indexes: Times, count: int) -> Times:
     return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
 
 
+_duration_ns = attrgetter("duration_ns")
 BUCKET_NS = 100_000_000
 BUCKETS_MAX = 360_000  # ten hours; later ones count in the last bucket
 
@@ -174,14 +190,20 @@ def availability(view: View) -> dict[str, Availability]:
         during = loaded.measured & (loaded.intended >= start_ns) & (loaded.intended < end_ns)
         # An operation that waited for healing was not served by its side.
         during &= ~loaded.ok | (loaded.complete <= end_ns)
-        for title, side in zip(_side_names(view, fault), fault.sides, strict=True):
-            there = during & loaded.of(_clients(view, fault, side))
+        for title, clients in partition_sides(view, fault).items():
+            there = during & loaded.of(clients)
             groups.append((f" of {title} during fault {fault.number}", there, start_ns, end_ns))
     return {
         kind + whose: _group(view, kind + whose, mask & among, start_ns, end_ns)
         for whose, among, start_ns, end_ns in groups
         for kind, mask in (("reads", ~loaded.write), ("writes", loaded.write))
     }
+
+
+def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:
+    """Return the clients on each side of a partition, by the name of the side."""
+    sides = zip(_side_names(view, fault), fault.sides, strict=True)
+    return {name: _clients(view, fault, side) for name, side in sides}
 
 
 def _side_names(view: View, fault: FaultRecord) -> list[str]:
@@ -209,35 +231,17 @@ def _group(view: View, name: str, mask: Mask, start_ns: int, end_ns: int) -> Ava
     loaded = view.columns
     intended, complete, outcome = loaded.intended[mask], loaded.complete[mask], loaded.outcome[mask]
     ok, fail, unknown = (int(np.count_nonzero(outcome == code)) for code in (OK, FAIL, UNKNOWN))
-    found = Availability(name, ok, fail, unknown)
+    found = Availability(name, ok, fail, unknown, due=len(intended))
     if len(intended):
         found.ok_share = ok / len(intended)
-        # After the last end nobody waited for an answer.
-        last_ns = min(end_ns, int(complete.max()))
-        begins, lengths = outages(intended, complete[outcome == OK], start_ns, last_ns)
-        longest = int(lengths.argmax())
-        found.longest_outage_ns = int(lengths[longest])
-        found.outage_start_ns = int(begins[longest])
+        longest = max(outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
+        found.longest_outage_ns = 0 if longest is None else longest.duration_ns
+        found.outage_start_ns = None if longest is None else longest.start_ns
+        found.outage_resolution_ns = resolution_ns(view, mask, start_ns, end_ns)
+        found.unserved = int(np.count_nonzero(mask & ~view.once(served)))
         found.buckets = _buckets(view, complete, outcome)
         found.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in found.buckets)
     return found
-
-
-def outages(
-    intended: Times, acknowledged: Times, start_ns: int, end_ns: int
-) -> tuple[Times, Times]:
-    """Return (begins, lengths) of the intervals within [start, end] in which nobody was served.
-
-    An outage lasts from the first operation that was due after an acknowledgement to the next
-    acknowledgement: without requests there is no outage. A group that is never served has one
-    outage.
-    """
-    end_ns = max(start_ns, end_ns)
-    edges = np.concatenate(([start_ns], acknowledged, [end_ns]))
-    edges = np.sort(np.clip(edges, start_ns, end_ns))
-    due = np.append(np.sort(intended), NEVER)
-    begins = np.minimum(due[np.searchsorted(due, edges[:-1])], edges[1:])
-    return begins, edges[1:] - begins
 
 
 def _buckets(view: View, complete: Times, outcome: NDArray[np.int8]) -> list[tuple[int, int, int]]:

@@ -15,13 +15,14 @@ in milliseconds. ``plan.measures`` has short names for the common paths, and the
 
 import re
 from collections.abc import Callable, Iterable, Mapping, Sequence
-from dataclasses import fields, is_dataclass
+from dataclasses import dataclass, fields, is_dataclass
 from functools import cache
+from statistics import median
 from types import NoneType, UnionType
 from typing import Any, Union, get_args, get_origin, get_type_hints
 
 from replication.analysis.checks import CHECKS
-from replication.analysis.findings import SideFindings
+from replication.analysis.findings import SideFindings, Verdict
 from replication.analysis.transactions.isolation import Level
 from replication.plan.measures import (
     MEASURES,
@@ -36,6 +37,7 @@ from replication.protocol import MILLISECOND_NS
 from replication.wording import amounts
 
 COUNT, GREATEST = "count", "*"
+NO_OUTAGE = "no outage"
 _NUMBERS = (int, float, bool)
 
 _hints = cache(get_type_hints)  # needed for every expectation of every scenario
@@ -99,9 +101,37 @@ def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
     return in_ns if part.endswith("_ms") and in_ns in known else None
 
 
+@dataclass(slots=True)
+class SeedMedians(SideFindings):
+    """One side over several seeds: metrics are medians, all else is that of its worst run."""
+
+    runs: Sequence[SideFindings] = ()
+
+
+def over_seeds(runs: Sequence[SideFindings]) -> SideFindings:
+    """Return the findings that stand for several runs of one side."""
+    if len(runs) == 1:
+        return runs[0]
+
+    def gravity(run: SideFindings) -> tuple[bool, bool, int, int]:
+        violated = sum(found.verdict is Verdict.VIOLATED for found in run.findings.values())
+        return bool(run.problems), run.machine.too_busy, [*Verdict].index(run.verdict), violated
+
+    worst = max(runs, key=gravity)
+    return SeedMedians(**{f.name: getattr(worst, f.name) for f in fields(worst)}, runs=runs)
+
+
 def measure(side: SideFindings, name: str) -> float | None:
     """Return the measure with this name or path; None if this run does not have it."""
+    if isinstance(side, SeedMedians):
+        return median(found) if (found := values(side, name)) else None
     return _follow(side, measure_path(name).split("."))
+
+
+def values(side: SideFindings, name: str) -> list[float]:
+    """Return the value of a metric in each run that ``side`` stands for and that has it."""
+    runs = side.runs if isinstance(side, SeedMedians) else [side]
+    return [value for run in runs if (value := measure(run, name)) is not None]
 
 
 def is_lower_bound(side: SideFindings, name: str) -> bool:
@@ -173,9 +203,11 @@ def written(name: str, value: float | None) -> str:
     """Return a measure, given by its name or path, as every reader sees it."""
     if value is None:
         return amounts.DASH
+    found = find_measure(name)
+    if not value and found is not None and found.is_outage:
+        return NO_OUTAGE
     if unit := unit_ns(name):
         return amounts.duration_ns(value * unit)
-    found = find_measure(name)
     if found is None:
         return amounts.number(value) if value % 1 else amounts.count(round(value))
     return _WRITTEN[found.unit](value)

@@ -1,7 +1,7 @@
 """A history with the indexes that the checks share, built once."""
 
 from collections import Counter
-from collections.abc import Callable, Iterable
+from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass
 from functools import cached_property
 from operator import attrgetter
@@ -48,7 +48,7 @@ def end_ns(operation: Operation) -> int:
 class Columns:
     """The operations of warm-up and load as arrays, in order of time."""
 
-    intended: Times
+    intended: Times  # the due time; for a read-modify-write that of its read, plus think time
     invoke: Times
     complete: Times  # NEVER if the run ended first
     outcome: NDArray[np.int8]
@@ -199,6 +199,24 @@ class View:
         """The ids of all writes that can still be read, of any key."""
         return {each.write_id for key in self.by_key for each in self.final_versions(key) or ()}
 
+    def _due_times(self, operations: Iterable[Operation]) -> Iterator[int]:
+        """Yield when each operation was due, charging the latency of a read to its dependent write.
+
+        The load driver plans such a write when the read has ended. Counting from there would hide
+        every stall that the read has absorbed (coordinated omission).
+        """
+        history = self.history
+        # Histories up to format 3 name only the data type.
+        reads_first = history.read_modify_write or history.workload in ("counter", "set", "append")
+        previous: dict[str, Operation] = {}  # by client
+        for operation in operations:
+            read, previous[operation.client] = previous.get(operation.client), operation
+            depends = reads_first and operation.kind.is_write and operation.update is None
+            if depends and read and not read.kind.is_write and read.key == operation.key:
+                yield operation.intended_ns - (end_ns(read) - read.intended_ns)
+            else:
+                yield operation.intended_ns
+
     @cached_property
     def columns(self) -> Columns:
         loaded = [op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload]
@@ -211,7 +229,7 @@ class View:
 
         outcome = column(_OUTCOME_CODES[each.outcome] for each in loaded).astype(np.int8)
         return Columns(
-            intended=column(each.intended_ns for each in loaded),
+            intended=column(self._due_times(loaded)),
             invoke=column(each.invoke_ns for each in loaded),
             complete=column(end_ns(each) for each in loaded),
             outcome=outcome,

@@ -9,6 +9,7 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 
+from replication.analysis.control import control_name
 from replication.analysis.findings import RunFindings
 from replication.plan.faults import ALL, Role, parse_target
 from replication.plan.plan import Plan
@@ -21,6 +22,7 @@ Load = Callable[[str, Sequence[str], Sequence[str]], Scenario]
 Victims = Mapping[int, Sequence[NodeId]]  # by the number of the fault
 
 SYSTEMS = {f"cluster.{family}": family.value for family in Family}
+CONTROL = "run.control=true"
 
 
 @dataclass(frozen=True, slots=True)
@@ -139,6 +141,19 @@ def choices(
     return chosen
 
 
+def controls(load: Load, chosen: Sequence[Choice]) -> list[Choice]:
+    """Return the control run of every chosen run that has faults."""
+    found = []
+    for choice in chosen:
+        scenario, plan = choice.scenario, choice.scenario.plan
+        if any(family in fault.targets for fault in plan.faults for family in choice.families):
+            control = load(scenario.source, [*scenario.overrides, CONTROL], plan.families)
+            name = control_name(plan.name)
+            control = replace(control, name=name, plan=replace(control.plan, name=name))
+            found.append(replace(choice, scenario=control, again=f"{choice.again} --set {CONTROL}"))
+    return found
+
+
 def again(
     command: str,
     scenario: Scenario,
@@ -174,7 +189,7 @@ def run_each(
         wave = [each for each in chosen if (each.families == (Family.LEADERLESS,)) is last]
         wanted = [_with_victims(load, each, struck.get(each.seed, {})) for each in wave]
         for choice, found in zip(wave, run(wanted), strict=False):
-            if len(found.sides) > 1:
+            if len(found.sides) > 1 and not found.control:
                 faults = found.sides[Family.LEADERLESS].faults
                 struck.setdefault(choice.seed, {each.number: each.nodes for each in faults})
             yield choice, found
@@ -187,7 +202,7 @@ def _with_victims(load: Load, choice: Choice, struck: Victims) -> Choice:
 
     There, "leader" is a node drawn at random: variants would differ by more than they say.
     """
-    if not struck or choice.families != (Family.LEADERLESS,):
+    if not struck or not choice.scenario.plan.faults or choice.families != (Family.LEADERLESS,):
         return choice
     scenario, plan = choice.scenario, choice.scenario.plan
     tables = list(enumerate(plan.scenario.get("fault", ()), 1))

@@ -53,6 +53,9 @@ run_options = together(  # of ``compare``, ``run`` and ``simulate``
     click.option(
         "--seeds", type=Seeds(), metavar="A-B", help="Run once per seed; tables show the median."
     ),
+    click.option(
+        "--control", is_flag=True, help="Also run without the faults, and show both side by side."
+    ),
     runs_option,
     format_option(TEXT, JSON, MARKDOWN, CSV),
     full_option,
@@ -70,6 +73,7 @@ def compare_command(**options: Any) -> None:
 
     \b
     $ replication compare leader-crash
+    $ replication compare leader-partition --control
     $ replication compare split-writers --set w=1,2,3 --seeds 1-5
     $ replication compare real-crash --leader etcd,raft
     $ replication compare leader-crash --leader my_package.my_module:backend --seed 7
@@ -158,7 +162,7 @@ def print_findings(
     for problem in problems:
         click.echo(f"the run broke: {problem}", err=True)
     interrupted = interrupted or any(side.interrupted for side in sides)
-    verdict = combine(each.verdict for each in found)
+    verdict = combine(run.verdict for run in variants.split_controls(found)[0])
     raise SystemExit(int(exit_code(verdict, problems, interrupted)))
 
 
@@ -184,6 +188,11 @@ def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -
     _want_few(prod(map(len, values.values())) * len(seeds or [0]))
     variants = sweeps.variants(api.load_scenario, options["scenario"], (), values, families)
     found = sweeps.choices(command, families, variants, seeds)
+    if options.get("control"):
+        controls = sweeps.controls(api.load_scenario, found)
+        if not controls:
+            click.echo("--control has no effect: this scenario injects no fault", err=True)
+        found += controls
     _want_few(len(found))
     return found
 
@@ -221,11 +230,11 @@ def run_all(
     from replication.report.run_directory import write_comparison
 
     warn_of_unused_settings([choice.scenario for choice in chosen])
-    found: dict[tuple[int, int], RunFindings] = {}
+    found: dict[tuple[int, int, bool], RunFindings] = {}
     interrupted = False
     try:
         for choice, findings in sweeps.run_each(api.load_scenario, chosen, run):
-            found[choice.variant, choice.seed] = findings
+            found[choice.variant, choice.seed, findings.control] = findings
     except KeyboardInterrupt:
         if not found:
             raise

@@ -25,6 +25,9 @@ fuzz_options = together(  # from when ``fuzz`` was a part of this command
 @click.option(
     "--side", type=click.Choice([each.value for each in Family]), help="Run this side only."
 )
+@click.option(
+    "--medians", is_flag=True, help="With --seeds: repeat the scenario itself, and never fuzz it."
+)
 @workers_option
 @click.option("--jobs", type=Workers(), hidden=True)  # what the first release called --workers
 @fuzz_options
@@ -34,7 +37,8 @@ def simulate_command(side: str | None, **options: Any) -> None:
     Nodes, clients and faults are the same; network, disks and clocks are simulated. Equal seeds
     give equal histories, byte for byte.
 
-    If SCENARIO has a table [swarm], --seeds draws random scenarios, as `replication fuzz` does.
+    If SCENARIO has a table [swarm], --seeds draws random scenarios, as `replication fuzz` does,
+    unless --medians or --control is given.
 
     \b
     $ replication simulate leader-crash --seed 7
@@ -45,10 +49,19 @@ def simulate_command(side: str | None, **options: Any) -> None:
     misplaced = [f"--{name.replace('_', '-')}" for name in OF_FUZZ if options[name]]
     if misplaced and options["seeds"] is None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
-    if options["seeds"] is not None and (misplaced or _draws(families, options)):
+    repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
+    if misplaced and repeats:
+        raise click.UsageError(f"{misplaced[0]} is for fuzzing, and excludes {repeats[0]}")
+    if options["medians"] and options["seeds"] is None:
+        raise click.UsageError("--medians needs --seeds A-B")
+    if options["seeds"] is not None and not repeats and (misplaced or _draws(families, options)):
         from replication.cli.fuzz import fuzz
 
-        click.echo("this draws random scenarios: `replication fuzz` does that now", err=True)
+        click.echo(
+            "--seeds starts the fuzzer here, which draws random scenarios: `replication fuzz` is "
+            "the command for that. For medians of the scenario itself, add --medians.",
+            err=True,
+        )
         fuzz(options["seeds"], families, options)
 
     from replication import api

@@ -233,6 +233,9 @@ class History:
     regions: dict[str, str] = field(default_factory=dict)  # of nodes and clients, if there are any
     closed_loop: bool = False  # clients ask again as soon as they are answered, not at set times
     workload: str = "register"  # what values mean: register, counter, set, append (client.updates)
+    read_modify_write: bool = False  # every write follows its client's read of the same key
+    # In a control run, (number, start, end) of each omitted fault, from the start of the load.
+    control_windows: list[tuple[int, int, int]] | None = None
     wall_start_ns: int = 0  # Unix time of time 0
     settings: dict[str, Any] = field(default_factory=dict)
     configuration: str = ""  # the settings that decide the result, for column heads

@@ -8,17 +8,19 @@ element of a list: the measure is the greatest of them.
 
 The answer of a scenario is a sentence with names of measures in it::
 
-    Nobody could write [for {write-outage} with {system}].
+    [{system} was unavailable for writes for {write-outage}].
     [{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}].
 
 Text in brackets is repeated for each side, with commas between. ``{system}`` is the side's title,
 ``{leader-region}`` the region of its leader. A word after a colon is counted ("1 key", "36 keys").
-``analysis.measures`` fills it in.
+``analysis.headline`` fills it in.
+
+A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` selects the second one.
 """
 
 import re
 from collections.abc import Iterator, Sequence
-from dataclasses import dataclass
+from dataclasses import dataclass, replace
 from enum import StrEnum
 from typing import Any
 
@@ -47,6 +49,7 @@ class Subject(StrEnum):
     """The headings under which tables show measures."""
 
     CLIENTS = "What clients saw"
+    FAULTS = "What clients saw before and during the faults"
     DATA = "What became of the data"
     FAILOVER = "Failover"
     REPAIR = "How replicas were made equal"
@@ -72,7 +75,13 @@ class Measure:
     @property
     def is_latency(self) -> bool:
         """Whether it says how long operations took, which depends on the disks."""
-        return self.subject is Subject.CLIENTS and "latency" in self.label
+        of_clients = self.subject in (Subject.CLIENTS, Subject.FAULTS)
+        return of_clients and self.path.endswith("_ms")
+
+    @property
+    def is_outage(self) -> bool:
+        """Whether it is the length of an outage, so that 0 means that there was none."""
+        return self.path.endswith("outage_ns")
 
     @property
     def is_of_data(self) -> bool:
@@ -83,6 +92,7 @@ class Measure:
 # Measures with this prefix have a row for each region in tables; elsewhere the greatest counts.
 BY_REGION = "regions.*."
 SLOWEST_REGION = "the slowest region"
+DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
 
 _RATE, _NUMBER, _LEVEL = Unit.RATE, Unit.NUMBER, Unit.LEVEL
 _MORE, _NEITHER = Better.MORE, Better.NEITHER
@@ -113,6 +123,10 @@ MEASURES: tuple[Measure, ...] = (
         Subject.CLIENTS,
         ("write-outage", "longest write outage", "availability.writes.longest_outage_ns", *_MAIN),
         ("read-outage", "longest read outage", "availability.reads.longest_outage_ns", *_MAIN),
+        ("write-outage-resolution", "shortest write outage that the workload can show",
+         "availability.writes.outage_resolution_ns", _NEITHER),
+        ("read-outage-resolution", "shortest read outage that the workload can show",
+         "availability.reads.outage_resolution_ns", _NEITHER),
         ("writes-acknowledged", "writes acknowledged", "availability.writes.ok_share", *_MAIN_MORE),
         ("reads-acknowledged", "reads acknowledged", "availability.reads.ok_share", *_MAIN_MORE),
         ("write-p50", "write latency, median", "writes.p50_ms", *_MAIN),
@@ -130,9 +144,42 @@ MEASURES: tuple[Measure, ...] = (
         ("read-p999", "read latency, 99.9th percentile", "reads.p999_ms"),
         ("read-max", "read latency, longest", "reads.max_ms"),
         ("throughput", "operations acknowledged", "throughput_per_s", _RATE, _MORE),
+        ("requested-writes", "writes requested", "availability.writes.due", _NEITHER),
+        ("requested-reads", "reads requested", "availability.reads.due", _NEITHER),
+        ("unserved-writes", "writes that failed or timed out", "availability.writes.unserved"),
+        ("unserved-reads", "reads that failed or timed out", "availability.reads.unserved"),
         ("failed-writes", "writes that failed", "availability.writes.fail"),
         ("failed-operations", "operations that failed", "operations.fail"),
         ("unknown-operations", "operations of unknown outcome", "operations.unknown"),
+    ),
+    *_rows(
+        Subject.FAULTS,
+        ("fault-writes-acknowledged", "writes acknowledged during the fault",
+         f"{DURING_FAULTS}.writes.ok_share", *_MAIN_MORE),
+        ("fault-reads-acknowledged", "reads acknowledged during the fault",
+         f"{DURING_FAULTS}.reads.ok_share", *_MAIN_MORE),
+        ("fault-late-writes", "writes due during the fault and acknowledged after it",
+         f"{DURING_FAULTS}.writes.late"),
+        ("fault-write-p50", "write latency during the fault, median",
+         f"{DURING_FAULTS}.writes.latency.p50_ms", *_MAIN),
+        ("fault-write-p90", "write latency during the fault, p90",
+         f"{DURING_FAULTS}.writes.latency.p90_ms"),
+        ("fault-write-p99", "write latency during the fault, p99",
+         f"{DURING_FAULTS}.writes.latency.p99_ms", *_MAIN),
+        ("fault-read-p50", "read latency during the fault, median",
+         f"{DURING_FAULTS}.reads.latency.p50_ms", *_MAIN),
+        ("fault-read-p90", "read latency during the fault, p90",
+         f"{DURING_FAULTS}.reads.latency.p90_ms"),
+        ("fault-read-p99", "read latency during the fault, p99",
+         f"{DURING_FAULTS}.reads.latency.p99_ms", *_MAIN),
+        ("baseline-write-p50", "write latency before the fault, median",
+         "windows.before.writes.latency.p50_ms"),
+        ("baseline-write-p99", "write latency before the fault, p99",
+         "windows.before.writes.latency.p99_ms"),
+        ("baseline-read-p50", "read latency before the fault, median",
+         "windows.before.reads.latency.p50_ms"),
+        ("baseline-read-p99", "read latency before the fault, p99",
+         "windows.before.reads.latency.p99_ms"),
     ),
     *_rows(
         Subject.DATA,
@@ -145,11 +192,14 @@ MEASURES: tuple[Measure, ...] = (
          "conflicts.lww_discarded_count", *_MAIN),
         ("vanished-writes", "acknowledged writes replaced unseen", "conflicts.vanished_count"),
         ("stale-reads", "stale reads", "staleness.stale", *_MAIN),
+        ("fault-stale-reads", "stale reads during the fault", f"{DURING_FAULTS}.stale_reads"),
         ("stale-share", "stale reads, share of all", "staleness.share"),
         ("stale-age-p50", "age of stale reads, median", "staleness.p50_age_ms"),
         ("stale-age-p99", "age of stale reads, 99th percentile", "staleness.p99_age_ms"),
         ("stale-age-max", "age of the stalest read", "staleness.max_age_ms"),
         ("siblings-left", "keys left with several values", "conflicts.siblings_at_end", *_MAIN),
+        ("fault-conflicts", "conflicting writes during the fault", f"{DURING_FAULTS}.conflicts"),
+        ("baseline-conflicts", "conflicting writes before the fault", "windows.before.conflicts"),
         ("sibling-sets", "times that a key got several values", "conflicts.sibling_sets"),
         ("most-siblings", "most values of one key", "conflicts.sibling_count_max"),
         ("sibling-sets-resolved", "conflicts resolved by clients", "conflicts.resolved", _NEITHER),
@@ -278,11 +328,28 @@ MEASURES: tuple[Measure, ...] = (
 
 _BY_NAME = {each.name: each for each in MEASURES}
 _BY_PATH = {each.path: each for each in MEASURES}
+_OF_ONE_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
+_WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
 _POSITION = re.compile(r"(?<=\.)(-1|[0-9]+)(?=\.)")
 
 
 def find_measure(name: str) -> Measure | None:
     """Return the measure with this name or path, at any position of a list."""
+    if (one := _OF_ONE_FAULT.fullmatch(name)) and (of_all := _BY_NAME.get(f"fault-{one[2]}")):
+        return replace(
+            of_all,
+            name=name,
+            label=of_all.label.replace("the fault", f"fault {one[1]}"),
+            path=of_all.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_fault_{one[1]}"),
+        )
+    window = _WINDOW.match(name)
+    if (
+        window
+        and name not in _BY_PATH
+        and (alike := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name)))
+    ):
+        when = window[0].removeprefix("windows.").replace("_", " ")
+        return replace(alike, label=alike.label.replace("during the fault", when), path=name)
     path = _POSITION.sub("*", name, count=1)
     other = path.removesuffix("_ms") + "_ns" if path.endswith("_ms") else path
     return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
@@ -290,7 +357,8 @@ def find_measure(name: str) -> Measure | None:
 
 def measure_path(name: str) -> str:
     """Return the path of a measure given by name or path."""
-    return _BY_NAME[name].path if name in _BY_NAME else name
+    found = find_measure(name)
+    return found.path if found is not None and found.name == name else name
 
 
 def suggest_measure(name: str) -> str:
@@ -345,6 +413,12 @@ SYSTEM = "system"
 LEADER_REGION = "leader-region"
 EACH_SIDE = re.compile(r"\[([^\[\]]*)\]")
 FIELD = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
+
+
+def metrics_in(template: str) -> list[Measure]:
+    """Return the metrics that an answer template names, each once."""
+    found = (find_measure(name) for name, _ in FIELD.findall(template))
+    return list(dict.fromkeys(metric for metric in found if metric is not None))
 
 
 def answer_problems(template: str) -> Iterator[str]:

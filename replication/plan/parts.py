@@ -180,6 +180,7 @@ def workload(document: Document) -> Workload:
         value_bytes=value_bytes_of(document),
         with_context=update is not None or table.context,
         update=update,
+        read_before_write=table.read_before_write,
     )
     given = {each.name: getattr(drawn, each.name) for each in fields(drawn)}
     match table.kind:

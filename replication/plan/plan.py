@@ -19,7 +19,7 @@ from replication.plan.model import (
 )
 from replication.plan.regions import RoundTrips, distances, places
 from replication.plan.room import SimulationSettings
-from replication.plan.workload import ClosedArrival, Workload, stream
+from replication.plan.workload import ClosedArrival, DrawnWorkload, Workload, stream
 from replication.protocol import Family, NodeId
 
 FORMAT = 1
@@ -60,6 +60,7 @@ class Plan:
     remark: str = ""  # a sentence that belongs to the figures
     cautions: tuple[str, ...] = ()  # sentences: what may spoil the comparison
     preload: bool = False  # every key is written before the load starts
+    omitted_faults: tuple[PlannedFault, ...] | None = None  # None: this is not a control run
 
     def on_real_nodes(self) -> "Plan":
         """Return the plan as it is judged there: no scenario can give them a speed."""
@@ -77,6 +78,29 @@ class Plan:
     def closed_loop(self) -> bool:
         """Whether clients ask again as soon as they are answered, rather than at planned times."""
         return isinstance(getattr(self.workload, "arrival", None), ClosedArrival)
+
+    def reads_before_writes(self, family: Family) -> bool:
+        """Return whether every write of a side is the second half of a read-modify-write."""
+        workload = self.workload
+        updates = type(workload) is DrawnWorkload and workload.reads_first
+        return updates and family not in self.updates_applied
+
+    def as_control(self) -> "Plan":
+        """Return the control run of this plan: the same workload and timing, and no fault.
+
+        Expectations describe the run with faults, so only guarantees are checked.
+        """
+        return replace(self, faults=(), omitted_faults=self.faults, expectations=(), moments=())
+
+    def control_windows(self, family: Family) -> list[tuple[int, int, int]] | None:
+        """Return (number, start, end) of the faults that a control run omits; else None."""
+        if self.omitted_faults is None:
+            return None
+        return [
+            (fault.number, fault.at_ns, fault.until_ns or self.timing.duration_ns)
+            for fault in self.omitted_faults
+            if family in fault.targets and not fault.kind.is_momentary
+        ]
 
     def sides(self, asked: Sequence[str]) -> tuple[Family, ...]:
         """Return which of the sides that were asked for are run; ConfigError if none of them is."""

@@ -139,6 +139,8 @@ def read_scenario(
         room=parts.room(document.simulation),
         cautions=tuple(parts.cautions(document, leader.promises)),
     )
+    if run.control:
+        plan = plan.as_control()
     apart = tuple(each.name for each in document.variant if each.apart)
     return Scenario(name, plan, tuple(each for each in names if each not in apart), apart)
 

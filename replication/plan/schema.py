@@ -88,6 +88,7 @@ class RunSection(Section):
     )
     seed: int = entry(1, "for all random choices", ge=0, le=SEED_MAX)
     side: Family | None = entry(None, "run only this side", "leader")
+    control: bool = entry(False, "a control run: inject no fault, and measure the same windows")
 
 
 class ClusterSection(Section):
@@ -204,6 +205,9 @@ class WorkloadSection(Section):
     value_bytes: int = entry(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
     preload: bool = entry(False, "write every key before the load starts; at most 10,000 keys")
     context: bool = entry(True, "a write carries the context of its client's last read")
+    read_before_write: bool = entry(
+        False, "register: read a key before each write, so that only concurrent writes conflict"
+    )
     retries: int = entry(
         0, "leader: how often a write of unknown outcome is sent again", ge=0, le=100
     )
@@ -341,7 +345,7 @@ class Document(Section):
     answer: str = entry(
         "",
         "{ } is a measure, [ ] once for each side",
-        "Nobody could write [for {write-outage} with {system}].",
+        "[{system} was unavailable for writes for {write-outage}].",
     )
     measures: list[Word] = entry([], "the first rows of tables", ["write-outage", "write-p50"])
     run: RunSection = RunSection()

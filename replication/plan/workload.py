@@ -145,6 +145,7 @@ class DrawnWorkload:
     value_bytes: int  # at least; a value includes its write's name
     with_context: bool = True
     update: Update | None = None
+    read_before_write: bool = False  # also without an update
 
     @property
     def kind(self) -> str:
@@ -156,6 +157,11 @@ class DrawnWorkload:
     def asked(self) -> set[OperationKind]:
         """The kinds of operations that there are."""
         return {kind for kind, share in self.mix if share}
+
+    @property
+    def reads_first(self) -> bool:
+        """Whether every write follows a read of its key."""
+        return self.update is not None or self.read_before_write
 
     def key_names(self) -> tuple[str, ...]:
         """Return every key that an operation may use."""
@@ -172,7 +178,7 @@ class DrawnWorkload:
             # Every operation makes both draws, so its kind does not affect later keys.
             kind = kinds[_rank(shares, chance())]
             key = choice.key(chance(), kind.is_write)
-            updates = self.update is not None and kind.is_write
+            updates = self.reads_first and kind.is_write
             if updates:
                 sequence += 1
                 yield PlannedOperation(name, sequence, due_ns, OperationKind.GET, key)
@@ -186,9 +192,13 @@ class DrawnWorkload:
                 key=key,
                 value=self.written_value(name, sequence) if with_value else None,
                 with_context=self.with_context,
-                update=self.update if updates else None,
+                update=self._update(kind) if updates else None,
                 expects_last=kind is OperationKind.COMPARE_AND_SET,
             )
+
+    def _update(self, kind: OperationKind) -> Update | None:
+        """Return how a write builds on the read before it; a put is not sent if that failed."""
+        return self.update or (Update.REPLACE if kind is OperationKind.PUT else None)
 
     def written_value(self, client: str, sequence: int) -> str:
         """Return what is written or added: 1, or a text that names its write."""

@@ -10,6 +10,7 @@ from operator import attrgetter
 from typing import Any
 
 from replication.analysis.findings import RunFindings, SideFindings
+from replication.analysis.measures import NO_OUTAGE
 from replication.analysis.records.data import ConcurrentPair, Conflict
 from replication.analysis.records.service import Failover, FailoverPrediction
 from replication.report import formats, space_time
@@ -59,6 +60,8 @@ def _shown(field: str, value: Any, origin_ns: int) -> str:
             return "yes" if value else "no"
         case list():
             return _names(value)
+        case 0 if name.endswith("outage_ns"):
+            return NO_OUTAGE
         case int() | float() if name.endswith(_SPANS):
             return formats.duration_ns(value)
         case int() if name.endswith("_ns"):

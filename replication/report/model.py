@@ -196,6 +196,7 @@ class Summary:
     verdicts: list[Section]
     measures: list[Section]
     judgements: list[Judgement]
+    windows: list[Table]  # before, during and after each fault
     failovers: list[Chapter]
     conflicts: list[Chapter]
     freshness: list[Chapter]

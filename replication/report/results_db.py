@@ -41,6 +41,10 @@ _DRAWN = {"latency_points", "roles", "picture", "space_time", "buckets", "watche
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}
 _TYPES: dict[Any, type] = {int | None: int, bool | None: int, float | None: float}
 
+# Rows that an earlier release wrote, or will write, have the first definitions of the metrics.
+_DEFINITIONS = "metric_definitions"
+_DEFAULTS = {_DEFINITIONS: 1}
+
 _Columns = dict[str, type]
 _Row = tuple[Any, ...]
 
@@ -137,9 +141,9 @@ def _replace_rows(
 ) -> None:
     table = database.table(name)
     if not table.exists():
-        table.create(columns)
+        table.create(columns, defaults=_DEFAULTS if _DEFINITIONS in columns else None)
     for column in columns.keys() - table.columns_dict.keys():
-        table.add_column(column, columns[column])
+        table.add_column(column, columns[column], not_null_default=_DEFAULTS.get(column))
     database.execute(f"DELETE FROM {name} WHERE run = ?", [run_id])
     table.insert_all(dict(zip(columns, row, strict=True)) for row in rows)
 
@@ -206,6 +210,7 @@ def _storable(value: Any) -> Any:
 _MEASURES: _Columns = {
     **dict.fromkeys(("run", "side", "name", "label", "unit"), str),
     "value": float,
+    _DEFINITIONS: int,
 }
 
 
@@ -213,10 +218,12 @@ def _measures(run_id: str, run: RunFindings) -> Iterator[_Row]:
     for side, found in run.sides.items():
         for each in MEASURES:
             value = measure(found, each.path)
-            if value is not None and each.unit is Unit.DURATION:
-                yield run_id, side, each.name, each.label, "ms", value * unit_ns(each.path) / 1e6
-            elif value is not None:
-                yield run_id, side, each.name, each.label, each.unit, value
+            if value is None:
+                continue
+            unit: str = each.unit
+            if unit is Unit.DURATION:
+                unit, value = "ms", value * unit_ns(each.path) / 1e6
+            yield run_id, side, each.name, each.label, unit, value, run.metric_definitions
 
 
 def _view(measures: Iterable[Measure]) -> str:
@@ -230,7 +237,8 @@ def _view(measures: Iterable[Measure]) -> str:
         SELECT datetime(started_unix_ns / 1000000000, 'unixepoch') AS started,
                runs.name AS scenario, runs.seed, runs.verdict, side, backend,
                sides.verdict AS side_verdict{columns}, generator_bound,
-               machine_nodes_waited_share AS nodes_waited_share, run
+               machine_nodes_waited_share AS nodes_waited_share, run,
+               runs.metric_definitions, coalesce(control, 0) AS control
         FROM sides JOIN runs USING (run) LEFT JOIN measures USING (run, side)
         GROUP BY run, side
         ORDER BY started DESC, run, side"""

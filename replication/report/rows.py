@@ -14,18 +14,22 @@ from replication.analysis.measures import (
 )
 from replication.plan.measures import (
     BY_REGION,
+    DURING_FAULTS,
     MEASURES,
     SLOWEST_REGION,
     Better,
     Measure,
     Subject,
     Unit,
+    find_measure,
 )
 from replication.report import formats
 from replication.report.model import Cell, Row, Section
 
 _ABOUT = {
     Subject.CLIENTS: "Latency counts from the intended start: waiting for a slow cluster is in it.",
+    Subject.FAULTS: "Of the requests that were due while any fault was in force. Latencies "
+    "describe successful requests only.",
     Subject.DATA: "A lost write was dropped by the store; the count is a lower bound. "
     "A lost update was overwritten by another client, which also happens on a single node.",
     Subject.FAILOVER: "Times count from the moment at which the fault was in force. Of several "
@@ -49,13 +53,28 @@ def short(columns: Columns, asked: Sequence[str]) -> list[Row]:
     Of the others the data come first: who lost a write does not care how fast that was.
     """
 
-    def rank(each: Measure) -> tuple[int, bool]:
-        place = asked.index(each.name) if each.name in asked else len(asked)
-        return place, each.subject is not Subject.DATA
+    sides = [side for several in columns.values() for side in several]
+    # With faults, an average over the whole run hides them: their window takes its place.
+    windowed = {
+        metric.name.removeprefix("fault-")
+        for metric in MEASURES
+        if metric.subject is Subject.FAULTS and any(side.windows for side in sides)
+    }
 
-    order = sorted(_measures(columns), key=rank)
-    found = [_row(each, columns, asked) for each in order]
-    return [row for row in found if row is not None and row.headline][:ROWS_MAX]
+    def rank(metric: Measure) -> tuple[float, bool]:
+        place: float = len(asked)
+        if metric.name in asked:
+            place = asked.index(metric.name)
+        elif (whole_run := metric.name.removeprefix("fault-")) in asked and metric.main:
+            place = asked.index(whole_run) + 0.5
+        return place, metric.subject is not Subject.DATA
+
+    shown: dict[str, list[Row]] = {}  # the rows of a metric's regions or sides count as one
+    for metric in sorted(_measures(columns, asked), key=rank):
+        row = _row(metric, columns, asked)
+        if row and row.headline and (metric.name in asked or metric.name not in windowed):
+            shown.setdefault(metric.name, []).append(row)
+    return [row for group in list(shown.values())[:ROWS_MAX] for row in group]
 
 
 def sections(run: RunFindings) -> list[Section]:
@@ -65,7 +84,7 @@ def sections(run: RunFindings) -> list[Section]:
     for subject in Subject:
         rows = [
             row
-            for each in _measures(columns)
+            for each in _measures(columns, run.measures)
             if each.subject is subject and (row := _row(each, columns, run.measures))
         ]
         if subject is Subject.CLIENTS and any(side.leader_regions for side in run.sides.values()):
@@ -84,17 +103,39 @@ def _leaders(run: RunFindings) -> Row:
     return Row("Region of the leader", cells)
 
 
-def _measures(columns: Columns) -> Iterator[Measure]:
-    """Yield every measure; what is told by region comes once for each, if there are any."""
+def _measures(columns: Columns, asked: Sequence[str]) -> Iterator[Measure]:
+    """Yield every metric, once more for each region or side of a partition where it has these."""
     sides = [side for several in columns.values() for side in several]
     regions = dict.fromkeys(region.name for side in sides for region in side.regions)
-    for each in MEASURES:
-        if not each.path.startswith(BY_REGION):
-            yield each
+    groups = dict.fromkeys(group for side in sides for group in side.client_groups)
+    named = (metric for name in asked if (metric := find_measure(name)) and metric.name == name)
+    for metric in dict.fromkeys([*MEASURES, *named]):
+        if metric.path.startswith(BY_REGION):
+            for name in regions:
+                label = metric.label.replace(SLOWEST_REGION, formats.sentence(name))
+                yield replace(metric, label=label, path=metric.path.replace("*", spelled(name), 1))
             continue
-        for name in regions:
-            label = each.label.replace(SLOWEST_REGION, formats.sentence(name))
-            yield replace(each, label=label, path=each.path.replace("*", spelled(name), 1))
+        yield metric
+        if metric.name == "fault-writes-acknowledged" and _any_below(1, metric, sides):
+            for name in groups:
+                path = metric.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_{spelled(name)}")
+                yield replace(metric, label=f"… {formats.sentence(name)}", path=path)
+
+
+def _any_below(limit: float, metric: Measure, sides: Sequence[SideFindings]) -> bool:
+    found = (measure(side, metric.path) for side in sides)
+    return any(value is not None and value < limit for value in found)
+
+
+def _label(metric: Measure, columns: Columns) -> str:
+    """Return the label of a row; that of an outage states the coarsest resolution."""
+    label = metric.label[:1].upper() + metric.label[1:]
+    resolution = find_measure(f"{metric.name}-resolution")
+    if resolution is None:
+        return label
+    found = (measure(side, resolution.path) for sides in columns.values() for side in sides)
+    coarsest = max(filter(None, found), default=None)
+    return f"{label} (resolution {written(resolution.path, coarsest)})" if coarsest else label
 
 
 def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
@@ -112,7 +153,8 @@ def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
     }
     values = {name: median(several) if several else None for name, several in found.items()}
     if not any(any(several) for several in found.values()) and not (
-        each.main or each.name in asked
+        (each.main and (each.subject is not Subject.FAULTS or any(found.values())))
+        or each.name in asked
     ):
         return None
     texts = {name: withheld[name] or with_range(each, several) for name, several in found.items()}
@@ -122,7 +164,7 @@ def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
     # Sides run one after the other: on a busy machine each met another one.
     busy = any(side.machine.too_busy for sides in columns.values() for side in sides)
     return Row(
-        label=each.label[:1].upper() + each.label[1:],
+        label=_label(each, columns),
         cells={name: Cell(text) for name, text in texts.items()},
         note="" if busy else _note(each, list(values.values())),
         headline=each.name in asked or (each.main and _tells(list(texts.values()))),

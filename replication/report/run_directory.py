@@ -240,12 +240,12 @@ def write_comparison(runs: Path, found: Sequence[RunFindings]) -> Path:
 
     Its findings name the folders of those runs: ``read_all`` finds them again.
     """
-    from replication.report.variants import comparison
+    from replication.report.variants import comparison, split_controls
 
     scenario, _, _ = found[0].name.partition(":")
     folder = create(runs, f"{scenario}-compared", found[0].seed, found[0].started_unix_ns)
     names = [Path(run.folder).name for run in found if run.folder]
-    record = {"verdict": str(combine(run.verdict for run in found)), RUNS: names}
+    record = {"verdict": str(combine(run.verdict for run in split_controls(found)[0])), RUNS: names}
     _write(folder / FINDINGS, json.dumps(record, indent=2) + "\n")
     return write_page(folder, comparison(found))
 

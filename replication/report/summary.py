@@ -13,7 +13,7 @@ from replication.history import (
     WAITED_SHARE_MAX,
     MachineReport,
 )
-from replication.report import formats, ledgers, rows, visibility, witness_picture
+from replication.report import formats, ledgers, rows, visibility, windows, witness_picture
 from replication.report.model import (
     Cell,
     Judgement,
@@ -39,6 +39,7 @@ def summarize(run: RunFindings) -> Summary:
         verdicts=_verdicts(run),
         measures=rows.sections(run),
         judgements=_judgements(run),
+        windows=windows.tables(run),
         failovers=ledgers.failovers(run),
         conflicts=ledgers.conflicts(run),
         freshness=visibility.chapters(run),

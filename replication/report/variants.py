@@ -6,54 +6,89 @@ Every figure is in the report of its run too.
 from collections import Counter
 from collections.abc import Sequence
 from pathlib import Path
-from statistics import median
 
 from rich.console import Console
 from rich.table import Table as Printed
 from rich.text import Text
 
+from replication.analysis.control import control_name, headline_metrics, no_effect
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, combine
 from replication.analysis.headline import answer
-from replication.analysis.measures import measure, written
+from replication.analysis.measures import measure, over_seeds, written
 from replication.backends.models import models
 from replication.backends.registry import LIKE
-from replication.plan.measures import find_measure
 from replication.protocol import Family
 from replication.report import figure, formats, rows
 from replication.report.configurations import terminal_head, terminal_heads
 from replication.report.model import Cell, Row, Table, missed_words, remarks
 from replication.report.page import environment, short_markdown
+from replication.report.rows import Columns
 from replication.report.summary import summarize
 
 _LABEL_WIDTH = 34
+_LABEL_WIDTH_MIN = 20
 _COLUMN_WIDTH = 13
 _GAP = 2
+_RANGE_BREAK = " to\n"
 COLUMNS_MAX = 5  # of variants on a page
 ANSWERS_MAX = 5  # to read one after the other
 
 
 def answers(found: Sequence[RunFindings]) -> list[tuple[str, str]]:
-    """Return (variant, answer); of several seeds the answer of the median run.
+    """Return (variant, headline), from the same medians over seeds as the table.
 
-    Several systems have one answer together, and so have too many variants.
+    Several systems have one headline together, and so have too many variants. That of a control run
+    follows the one it belongs to.
     """
+    found, controls = split_controls(found)
     groups = _by_variant(found)
-    systems = {head: sides[0] for head, sides in columns(found).items() if len(sides) == 1}
-    if len(groups) > 1 and [*systems] == [formats.sentence(e.title) for e in systems.values()]:
-        return [("", formats.sentence(answer(found[0].answer_form, systems)))]
+    compared = columns(found)
+    if len(groups) > 1 and all(
+        head == formats.sentence(s[0].title) for head, s in compared.items()
+    ):
+        control_columns = {
+            head: _controls_of(sides, found, controls) for head, sides in compared.items()
+        }
+        return [("", text) for text in _headlines(found[0], compared, control_columns)]
     if len(groups) > ANSWERS_MAX and (together := _span(found)):
         return [("", together)]
-    return [(name, formats.sentence(_middle(runs).answer)) for name, runs in groups.items()]
+    listed = []
+    for name, runs in groups.items():
+        sides = {family: [run.sides[family] for run in runs] for family in runs[0].sides}
+        control_sides = {family: _controls_of(s, found, controls) for family, s in sides.items()}
+        first, *rest = _headlines(runs[0], sides, control_sides)
+        if len(runs) == 1 and not rest:
+            first = formats.sentence(runs[0].answer)  # as stored, with the definitions of its time
+        listed += [(name if len(groups) > 1 else "", first), *(("", text) for text in rest)]
+    return listed
 
 
-def _middle(runs: Sequence[RunFindings]) -> RunFindings:
-    """Return the run with the median of the question's first measure."""
+def _headlines(run: RunFindings, sides: Columns, controls: Columns) -> list[str]:
+    """Return the headline of some sides, and that of their control runs if there are any."""
+    medians = {name: over_seeds(runs) for name, runs in sides.items()}
+    control_medians = {name: over_seeds(runs) for name, runs in controls.items() if runs}
+    metrics = headline_metrics(run.answer_form, run.measures)
+    unchanged = (no_effect(metrics, medians[name], side) for name, side in control_medians.items())
+    texts = [" ".join(filter(None, [answer(run.answer_form, medians), *unchanged]))]
+    if control_medians:
+        texts.append(answer(run.answer_form, control_medians))
+    return [formats.sentence(text) for text in texts]
 
-    def value(run: RunFindings) -> float:
-        side = next(iter(run.sides.values()))
-        return (measure(side, run.measures[0]) if run.measures else None) or 0.0
 
-    return sorted(runs, key=value)[len(runs) // 2]
+def split_controls(found: Sequence[RunFindings]) -> tuple[list[RunFindings], list[RunFindings]]:
+    """Return the runs with faults and their control runs; controls alone are ordinary runs."""
+    runs = [run for run in found if not run.control]
+    return (runs, [run for run in found if run.control]) if runs else (list(found), [])
+
+
+def _controls_of(
+    sides: Sequence[SideFindings], found: Sequence[RunFindings], controls: Sequence[RunFindings]
+) -> list[SideFindings]:
+    """Return the control runs of one column, whose ``sides`` are from the runs ``found``."""
+    family = sides[0].family
+    name = next(run.name for run in found if run.sides.get(family) is sides[0])
+    wanted = control_name(name)
+    return [run.sides[family] for run in controls if run.name == wanted and family in run.sides]
 
 
 def _by_variant(found: Sequence[RunFindings]) -> dict[str, list[RunFindings]]:
@@ -74,6 +109,14 @@ def columns(found: Sequence[RunFindings]) -> dict[str, list[SideFindings]]:
 
     The title is enough for several systems (``--leader raft,etcd``) with one run each.
     """
+    found, controls = split_controls(found)
+    if controls:
+        paired = {}
+        for head, sides in columns(found).items():
+            paired[head] = sides
+            if control_sides := _controls_of(sides, found, controls):
+                paired[f"{head} (control)"] = control_sides
+        return paired
     groups = _by_variant(found)
     times = Counter(family for runs in groups.values() for family in runs[0].sides)
     varied: dict[str, list[SideFindings]] = {}
@@ -135,19 +178,20 @@ def originals(found: Sequence[RunFindings]) -> dict[str, str]:
 
 
 def print_table(console: Console, found: Sequence[RunFindings], page: Path | None = None) -> None:
-    fit = max(1, (console.width - _LABEL_WIDTH) // (_COLUMN_WIDTH + _GAP))
+    fit = max(1, (console.width - _LABEL_WIDTH_MIN) // (_COLUMN_WIDTH + _GAP))
     said = answers(found)
     if any(words for _, words in said):
         listed = Printed.grid(padding=(0, _GAP))
+        named = any(name for name, _ in said)
         for name, words in said:
-            listed.add_row(*([Text(name, style="bold")] if name else []), Text(words))
+            listed.add_row(*([Text(name, style="bold")] if named else []), Text(words))
         console.print(listed)
         console.print()
     shown = grid(found, fit)
-    label_width = min(max(len(row[0]) for row in shown.rows), _LABEL_WIDTH)
+    label_width = min(max(len(row[0]) for row in shown.rows), _LABEL_WIDTH_MIN)
     fit = max(1, (console.width - label_width) // (_COLUMN_WIDTH + _GAP))
     printed = Printed(box=None, pad_edge=False, padding=(0, _GAP, 0, 0), show_edge=False)
-    printed.add_column("", max_width=_LABEL_WIDTH, no_wrap=len(said) == 1)
+    printed.add_column("", max_width=_LABEL_WIDTH)
     headings = shown.columns[:fit]
     titles = [heading.replace(", ", "\n", 1) for heading in headings]
     configured = [shown.configurations.get(heading, "") for heading in headings]
@@ -157,7 +201,8 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
     label_room = min(console.width - len(headings) * (_COLUMN_WIDTH + _GAP), _LABEL_WIDTH)
     for label, *cells in shown.rows:
         text = shown.configurations.get(label, "")
-        printed.add_row(terminal_head(label, text, max(label_room, label_width)), *cells[:fit])
+        values = (Text(_range_below(cell, len(headings))) for cell in cells[:fit])
+        printed.add_row(terminal_head(label, text, max(label_room, label_width)), *values)
     console.print(printed)
     console.print()
     for title, words in originals(found).items():
@@ -170,8 +215,17 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
         console.print(f"Page:  {page}", soft_wrap=True)
 
 
+def _range_below(cell: str, columns: int) -> str:
+    """Break "34 ms (5 ms to 48 ms)" before its range, so that no number is parted from its unit."""
+    value, opening, spread = cell.partition(" (")
+    if not opening:
+        return cell
+    return f"{value}\n({spread if columns <= 2 else spread.replace(' to ', _RANGE_BREAK)}"
+
+
 def conclusion(found: Sequence[RunFindings]) -> str:
     """Say how many expectations were met; if a run is no pass, which one and why."""
+    found, _ = split_controls(found)
     results = [each.verdict for run in found for each in run.expectations]
     counted = f" ({results.count(Verdict.VALID)} of {len(results)})" if results else ""
     verdicts = [run.verdict for run in found]
@@ -182,22 +236,22 @@ def conclusion(found: Sequence[RunFindings]) -> str:
 
 
 def _span(found: Sequence[RunFindings]) -> str:
-    """Return the extremes of the question's first measure, and whose they are."""
-    asked = find_measure(found[0].measures[0]) if found[0].measures else None
-    if asked is None:
-        return ""
-    values = {
-        head: median(several)
-        for head, sides in columns(found).items()
-        if (several := [each for side in sides if (each := measure(side, asked.path)) is not None])
-    }
-    if not values:
-        return ""
-    low, high = min(values, key=values.__getitem__), max(values, key=values.__getitem__)
-    label = asked.label[:1].upper() + asked.label[1:]
-    names = _names(list(columns(found)))
-    least, most = (f"{written(asked.path, values[each])} ({names[each]})" for each in (low, high))
-    return f"{label}: {least} to {most}."
+    """Return the range over all variants of each metric in the headline, and whose the ends are."""
+    compared = {head: over_seeds(sides) for head, sides in columns(found).items()}
+    names = _names(list(compared))
+    sentences = []
+    for metric in headline_metrics(found[0].answer_form, found[0].measures):
+        values = {head: measure(side, metric.path) for head, side in compared.items()}
+        ranked = sorted((value, head) for head, value in values.items() if value is not None)
+        if ranked:
+            low, high = (
+                f"{written(metric.path, v)} ({names[h]})" for v, h in (ranked[0], ranked[-1])
+            )
+            label = metric.label[:1].upper() + metric.label[1:]
+            same = ranked[0][0] == ranked[-1][0]
+            spread = f"{written(metric.path, ranked[0][0])} in all" if same else f"{low} to {high}"
+            sentences.append(f"{label}: {spread}.")
+    return " ".join(sentences)
 
 
 def markdown_table(found: Sequence[RunFindings]) -> str:

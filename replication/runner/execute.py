@@ -148,6 +148,8 @@ class Side:
             settle_end_ns=0,
             closed_loop=plan.closed_loop,
             workload=plan.workload.kind,
+            read_modify_write=plan.reads_before_writes(family),
+            control_windows=plan.control_windows(family),
             wall_start_ns=system.clock.unix_ns(),
             settings=asdict(choice.settings),
             configuration=configuration(plan, family, backend),

@@ -84,6 +84,7 @@ ROWS = {
     "split_brains": "time in which two leaders acknowledged writes",
     "staleness_worst": "stale read, the ten oldest",
     "standbys": "what a primary reported about its standbys",
+    "windows": "period (before, during, after) of a fault, and group of clients",
     "comparison": "side, with the main measures as columns",
     "conflict_report": "side, with the measures of what became of the data",
     "failover_report": "side, with the measures of failovers",

@@ -102,8 +102,11 @@ class Availability:
     fail: int = 0
     unknown: int = 0
     ok_share: float | None = None  # of those that were invoked while measuring
-    longest_outage_ns: int | None = None  # operations were due, and none was acknowledged
+    longest_outage_ns: int | None = None  # requests were due, and none was served; 0: no outage
     outage_start_ns: int | None = None  # of the longest
+    outage_resolution_ns: int | None = None  # the shortest outage that the workload can show
+    due: int | None = None  # all requests of the group
+    unserved: int | None = None  # failed or timed out, other than rejected compare-and-sets
     unavailable_buckets: int = 0  # of 100 ms, with operations that ended and none acknowledged
     # (ok, fail, unknown) per 100 ms
     buckets: list[tuple[int, int, int]] = field(default_factory=list)

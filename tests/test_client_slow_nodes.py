@@ -40,8 +40,8 @@ def test_client_leaves_a_slow_node_and_returns_later(family: Family) -> None:
     assert nodes == ["n1"] * 3 + ["n2"] * away + ["n1"]
 
 
-@pytest.mark.parametrize("latencies_ms", [[2, 100, 2, 100, 2], [100] * 5])
-def test_outliers_and_steady_latency_move_no_client(latencies_ms: list[int]) -> None:
+@pytest.mark.parametrize("latencies_ms", [[2, 100, 2, 100, 2], [100] * 5, [10, 1, 40, 40, 10]])
+def test_outliers_jitter_and_steady_latency_move_no_client(latencies_ms: list[int]) -> None:
     assert set(nodes_asked(latencies_ms)) == {"n1"}
 
 

@@ -346,7 +346,10 @@ def _own(write: Operation, read: Operation, holders: set[str]) -> Own:
 
 
 def _forwarded(view: View, operation: Operation) -> bool:
-    """Return whether the asked node forwarded the operation; clients ask their home first."""
+    """Return whether the node that the client asked first forwarded the operation."""
+    if view.history.client_policy:
+        return operation.attempts == 1 and operation.first_node is not None
+    # Earlier releases did not record ``first_node``, and their clients asked the home node first.
     home = view.history.clients.get(operation.client)
     return operation.attempts == 1 and home is not None and operation.node != home
 

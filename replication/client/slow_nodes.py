@@ -8,9 +8,10 @@ from collections import Counter
 
 from replication.protocol import MILLISECOND_NS, NodeId
 
-# A response is slow if it takes longer than SLOW_FACTOR times the client's fastest one of the same
+# A response is slow if it takes longer than SLOW_FACTOR times the client's usual one of the same
 # type, plus SLOW_MARGIN_NS, plus what a detour through another region may cost.
-SLOW_FACTOR = 2
+SLOW_FACTOR = 4
+SMOOTHING = 8  # the usual latency is a moving average of the responses that were not slow
 SLOW_MARGIN_NS = 20 * MILLISECOND_NS
 SLOW_RESPONSES = 2  # in a row: a single one may be a lost message or a short pause
 AVOID_NS = 10_000 * MILLISECOND_NS
@@ -21,15 +22,15 @@ class SlowNodes:
 
     def __init__(self, detour_ns: int) -> None:
         self._margin_ns = SLOW_MARGIN_NS + detour_ns
-        self._fastest_ns: dict[bool, int] = {}  # of writes (True) and of reads
+        self._usual_ns: dict[bool, int] = {}  # of writes (True) and of reads
         self._streaks: Counter[tuple[NodeId, bool]] = Counter()
         self._avoid_until_ns: dict[NodeId, int] = {}
 
     def record(self, now_ns: int, node: NodeId, latency_ns: int, *, is_write: bool) -> None:
         """Record the latency of a successful attempt at ``node``."""
-        fastest_ns = min(latency_ns, self._fastest_ns.get(is_write, latency_ns))
-        self._fastest_ns[is_write] = fastest_ns
-        if latency_ns <= SLOW_FACTOR * fastest_ns + self._margin_ns:
+        usual_ns = self._usual_ns.get(is_write, latency_ns)
+        if latency_ns <= SLOW_FACTOR * usual_ns + self._margin_ns:
+            self._usual_ns[is_write] = usual_ns + (latency_ns - usual_ns) // SMOOTHING
             if self._streaks:
                 del self._streaks[node, is_write]
             return

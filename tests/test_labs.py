@@ -157,12 +157,26 @@ def test_what_a_run_prints_is_the_answer(tmp_path: Path, monkeypatch: pytest.Mon
     command("lab", "start", "1", ".", "--student", "ada")
     sheet, answers = Path("README.md").read_text(), Path("answers.toml")
     [run] = re.findall(r"replication (simulate .*)", sheet)
-    found = re.search(r"for (\S+ \S+) with Raft, for (\S+ \S+) with Dynamo", command(*run.split()))
-    assert found
-    for side, outage in zip(("raft", "dynamo"), found.groups(), strict=True):
-        begun = answers.read_text()
-        answers.write_text(begun.replace(f'{side}-outage = ""', f'{side}-outage = "{outage}"'))
+    output = command(*run.split())
+    for name, pattern in {
+        "raft-outage": r"Raft was unavailable for writes for (\S+ ms)",
+        "dynamo-outage": r"Dynamo had (no outage)",
+        "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
+    }.items():
+        found = re.search(pattern, output)
+        assert found, output
+        answers.write_text(answers.read_text().replace(f'{name} = ""', f'{name} = "{found[1]}"'))
     assert command("lab", "check").startswith("2 of 5 points")
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("answer", ["no outage", "No outage", "none", "0", 0, "0 ms", "0s"])
+def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int) -> None:
+    lab = LABS[0]
+    raft, dynamo = (part.question[0] for part in lab.part[:2])
+    seed = Task(lab.name, "ada").own_seed
+    assert wrong(dynamo, {dynamo.name: answer}, lab.folder, seed) is None
+    assert "says otherwise" in (wrong(raft, {raft.name: answer}, lab.folder, seed) or "")
 
 
 @pytest.mark.long
@@ -205,7 +219,7 @@ CHOICES = [
 @pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[each.scenario for _, each in CHOICES])
 def test_what_a_service_needs_decides_which_cluster_is_right(lab: Lab, question: Question) -> None:
     for side in Family:
-        said = wrong(question, {question.name: str(side)}, lab.folder, 1, may_guess=False)
+        said = wrong(question, {question.name: str(side)}, lab.folder, 1)
         assert (said is None) is (side == question.side), said
 
 

@@ -7,6 +7,7 @@ report writes them: whoever copies one needs no rule for rounding.
 import re
 from collections.abc import Mapping, Sequence
 from functools import lru_cache
+from math import isfinite
 from pathlib import Path
 from typing import Any
 
@@ -14,27 +15,36 @@ import msgspec
 
 from replication.analysis.analyse import analyse, judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.measures import measure, measure_problem, spelled, written
+from replication.analysis.measures import NO_OUTAGE, measure, measure_problem, spelled, written
 from replication.errors import ConfigError
 from replication.history import History
-from replication.lab.catalogue import Question
+from replication.lab.catalogue import FORMAT, Question
+from replication.lab.earlier import earlier_range
 from replication.plan.load import load_scenario
-from replication.plan.measures import measure_words, unit_ns
+from replication.plan.measures import find_measure, is_fraction, measure_words, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.plan.units import duration_ns, shown, toml_value
 from replication.protocol import Family
 from replication.simulation.execute import Simulated, simulate_both
 
+_NO_OUTAGE = ("nooutage", "none", "0", "0.0", "0ms", "0s")  # as ``_bare`` returns them
+
 
 def wrong(
-    question: Question, answers: Mapping[str, Any], folder: Path, seed: int, *, may_guess: bool
+    question: Question,
+    answers: Mapping[str, Any],
+    folder: Path,
+    seed: int,
+    lock_format: int = FORMAT,
 ) -> str | None:
     """Return what is wrong with the answer to a question, None if the run bears it out.
 
     ``folder`` is that of the lab, which may have scenarios of its own. Labs of the first format ask
-    for predictions: with ``may_guess`` an answer may also be a table with a range or a verdict.
+    for predictions: there an answer may also be a table with a range or a verdict. Before format 3
+    an answer may also be what an earlier release could have shown.
     """
+    may_guess = lock_format == 1
     if (folder / question.scenario.partition(":")[0]).is_file():
         question = msgspec.structs.replace(question, scenario=str(folder / question.scenario))
     answer = answers.get(question.name)
@@ -46,17 +56,46 @@ def wrong(
         return _wrong_proof(question, answer, seed, 1 if may_guess else 2)
     if isinstance(answer, dict) and may_guess:
         return _wrong_guess(question, answer, seed)
-    return _misread(question, answer, seed)
+    problem = _misread(question, answer, seed)
+    if problem and lock_format < FORMAT and _fits_earlier_run(question, answer, seed):
+        return None
+    return problem
+
+
+def _metric(question: Question) -> str:
+    return question.measure or f"findings.{question.check}.violations"
+
+
+def _fits_earlier_run(question: Question, answer: object, seed: int) -> bool:
+    """Return whether an earlier release could have shown ``answer``."""
+    name, text = _metric(question), _bare(answer)
+    bounds = earlier_range(name, *observe(question.scenario, question.side, seed))
+    try:
+        if unit := unit_ns(name):
+            value = duration_ns(answer) / unit
+        elif is_fraction(name):
+            value = float(text.removesuffix("%")) / 100
+        else:
+            value = int(text)
+    except (ValueError, OverflowError):
+        return False
+    if bounds is None or not isfinite(value):
+        return False
+    return bounds[0] <= value <= bounds[1] or written(name, value) == written(name, bounds[0])
 
 
 def _misread(question: Question, answer: object, seed: int) -> str | None:
     """The answer is to be what the run shows."""
-    name = question.measure or f"findings.{question.check}.violations"
+    name = _metric(question)
     side, _ = observe(question.scenario, question.side, seed)
     seen = written(name, measure(side, name))
     if _bare(answer) == _bare(seen):
         return None
-    if unit := unit_ns(name):
+    metric = find_measure(name)
+    if metric is not None and metric.is_outage and _bare(answer) in _NO_OUTAGE:
+        if seen == NO_OUTAGE:
+            return None
+    elif unit := unit_ns(name):
         try:
             if written(name, duration_ns(answer) / unit) == seen:
                 return None
@@ -87,10 +126,18 @@ def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> st
     low, high = expected.above or 0, expected.below or 0
     if question.spread and not 0 < low < high <= question.spread * low:
         return f"{question.name}: the range needs above and below, at most {question.spread}-fold"
-    side, _ = observe(question.scenario, question.side, seed)
+    side, history = observe(question.scenario, question.side, seed)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
         return None
+    if question.measure and (bounds := earlier_range(question.measure, side, history)):
+        least, greatest = bounds
+        if (
+            (expected.above is None or expected.above < greatest)
+            and (expected.below is None or least < expected.below)
+            and (expected.equals is None or least <= expected.equals <= greatest)
+        ):
+            return None
     return f"{question.name}: you expected that {result.words}; observed: {result.observed}"
 
 

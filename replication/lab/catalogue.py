@@ -14,7 +14,8 @@ COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
 WHOSE = "whose"  # the same as in the lock, in the answers: they may come alone
-FORMAT = 2  # in the first, students predicted instead of measuring
+# 1: students predicted instead of measuring. 1 and 2: runs gave other numbers (see ``earlier``).
+FORMAT = 3
 
 
 class Question(msgspec.Struct, frozen=True, forbid_unknown_fields=True):

@@ -149,7 +149,7 @@ def _check_answers(lab: Lab, result: Result, source: Source, task: Task, seed: i
         words
         for question in result.part.question
         if question.since <= task.format
-        and (words := wrong(question, answers, lab.folder, seed, may_guess=task.may_guess))
+        and (words := wrong(question, answers, lab.folder, seed, task.format))
     ]
     if said:
         result.miss = Miss(said[0], said[1:])

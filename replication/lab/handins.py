@@ -13,7 +13,16 @@ from functools import cache
 from pathlib import Path, PurePosixPath
 
 from replication.errors import ConfigError
-from replication.lab.catalogue import ANSWERS, LOCK, Lab, Task, all_labs, find_lab, find_task
+from replication.lab.catalogue import (
+    ANSWERS,
+    FORMAT,
+    LOCK,
+    Lab,
+    Task,
+    all_labs,
+    find_lab,
+    find_task,
+)
 from replication.plan.files import read_toml
 
 FILE_BYTES_MAX = 1_000_000
@@ -175,6 +184,8 @@ def task_of(folder: Path) -> tuple[Task | str, str]:
         notes.append(f"no {LOCK}: taken for {task.lab} of {task.student}")
     if asks and task.may_guess:
         notes.append("begun with an earlier version, in which predictions are answers")
+    elif asks and task.format < FORMAT:
+        notes.append("begun with an earlier version, so its numbers are graded with a tolerance")
     return task, "; ".join(notes)
 
 

@@ -191,6 +191,19 @@ def test_latencies_are_those_of_an_ordinary_simulation(needs: Needs, number: int
         assert one.leader_regions == other.leader_regions == ["eu-central"]
 
 
+@pytest.mark.long
+@pytest.mark.parametrize("key", ["consensus", "synchronous", "quorum-last"])
+def test_the_crash_trial_resolves_a_failover_and_invents_none(key: str) -> None:
+    needs = Needs()
+    [candidate] = [found for found in candidates(needs) if found.key == key]
+    plan = read_scenario(tables(needs, candidate, CRASH), key, "the needs").plan
+    side = analyse(simulate(plan, Family(candidate.side)).history)
+    outage_ns, resolution_ns = (measure(side, f"write-outage{end}") for end in ("", "-resolution"))
+    assert outage_ns is not None
+    assert resolution_ns is not None
+    assert outage_ns > 4 * resolution_ns if candidate.has_leader else outage_ns == 0
+
+
 def test_a_run_in_which_operations_waited_for_clients_gives_no_figure() -> None:
     trial = trials_of(candidates(Needs())[0])[0]
     assert figure([trial], WELL, "write-p50").value == 1.5

@@ -7,6 +7,7 @@ from pathlib import Path
 import pytest
 from click.testing import CliRunner
 
+from replication.analysis.findings import METRIC_DEFINITIONS
 from replication.cli import main
 from replication.errors import ConfigError
 from replication.record import page, runs
@@ -25,6 +26,7 @@ LOST = {"lost-writes": 3.0, "acknowledged-writes": 1200.0, "write-outage": 2.5e8
 def crashes(count: int, **changes: object) -> list[Run]:
     """Return runs of real-crash that lost 0, 1, 2 ... writes."""
     made = Run(ROW.name, "real-crash", 0, ROW.version(), "2026-12-24", LOST, ["linearizability"])
+    made = replace(made, metric_definitions=METRIC_DEFINITIONS)
     figures = [{**LOST, "lost-writes": float(lost)} for lost in range(count)]
     return [
         replace(made, seed=seed, figures=each, **changes) for seed, each in enumerate(figures, 1)
@@ -71,6 +73,27 @@ def test_a_busy_machine_spoils_times_and_not_losses(tmp_path: Path) -> None:
     assert page.BUSY not in page.write(tmp_path, [ROW], crashes(5)).read_text()
     assert runs.missing([replace(ROW, asks=("crash",))], busy, range(1, 6)) == []
     assert len(runs.missing([replace(ROW, asks=("outage",))], busy, range(1, 6))) == 5
+
+
+def test_an_outage_of_zero_is_no_outage(tmp_path: Path) -> None:
+    def table(*outages_ns: float, busy: bool = False) -> str:
+        found = [
+            replace(run, figures={**LOST, "write-outage": outage_ns})
+            for run, outage_ns in zip(crashes(5, busy=busy), outages_ns, strict=True)
+        ]
+        return page.write(tmp_path, [ROW], found).read_text()
+
+    assert "| no outage |" in table(0, 0, 0, 0, 0)
+    assert "| no outage |" in table(0, 0, 0, 0, 0, busy=True)
+    assert "| 0 to 250 ms |" in table(0, 0, 0, 0, 2.5e8)
+
+
+def test_outages_of_the_earlier_definition_are_marked_and_measured_again(tmp_path: Path) -> None:
+    earlier = crashes(5, metric_definitions=1)
+    assert page.EARLIER_OUTAGES in page.write(tmp_path, [ROW], earlier).read_text()
+    assert page.EARLIER_OUTAGES not in page.write(tmp_path, [ROW], crashes(5)).read_text()
+    assert len(runs.missing([replace(ROW, asks=("outage",))], earlier, range(1, 6))) == 5
+    assert not runs.missing([replace(ROW, asks=("crash",))], earlier, range(1, 6))
 
 
 def test_a_record_is_read_as_it_was_written(tmp_path: Path) -> None:

@@ -5,7 +5,7 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from replication.analysis.measures import written
+from replication.analysis.measures import NO_OUTAGE, written
 from replication.analysis.transactions.isolation import Level
 from replication.record.questions import QUESTIONS, Question
 from replication.record.rows import Row, command
@@ -27,12 +27,19 @@ command that repeats it.
 BUSY = """\
 - "At most" says that the machine was busy with other things: that makes an outage longer.
 """
+EARLIER_OUTAGES = """\
+- Outages were measured as the longest wait for any acknowledgement, even if every request was
+  served. So a value of about 100 ms or less may be only the gap between requests, which is now
+  reported as "no outage".
+"""
 TAIL = """
 - Bold isn't always a broken promise: each page says what the documentation has on it. It was
   counted, and confirmed by a second check that goes another way.
 - A cell has the smallest and the largest result of at least five runs. Yours may lie beside them:
   compare "none" with "some", and seconds with minutes. What is empty was not tried.
-{busy}- The disks of a power cut are simulated. They take back what was not synced.
+- Lost writes are lower bounds: a loss is invisible if a later write replaces the key before any
+  read. Lost updates and writes discarded by last-write-wins are other metrics.
+{earlier}{busy}- The disks of a power cut are simulated. They take back what was not synced.
 - Raft and Dynamo are ours: a yardstick.
 
 ## Repeat a cell
@@ -104,6 +111,8 @@ def _values(found: Sequence[Run], question: Question) -> list[float]:
 
 def _range(found: Sequence[Run], question: Question) -> str:
     least, most = (written(question.measure, pick(_values(found, question))) for pick in (min, max))
+    if least == NO_OUTAGE != most:
+        least = "0"
     unit = most.partition(" ")[2]
     return most if least == most else f"{least.removesuffix(f' {unit}')} to {most}"
 
@@ -114,8 +123,10 @@ def _cell(row: Row, question: Question, runs: Sequence[Run]) -> str:
     found = counted(runs, row, question)
     if len(found) < RUNS_MIN:
         longer = _values(counted(runs, row, question, busy=True), question)
-        known = len(longer) >= RUNS_MIN
-        return f"at most {written(question.measure, max(longer))}" if known else DASH
+        if len(longer) < RUNS_MIN:
+            return DASH
+        most = written(question.measure, max(longer))
+        return most if most == NO_OUTAGE else f"at most {most}"
     text = _range(found, question)
     if question.measure == "isolation-level":  # the weakest that any run showed
         text = written(question.measure, min(_values(found, question)))
@@ -149,7 +160,12 @@ def _table(rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
     asked = {command(each, "--leader etcd"): each for each in reversed(QUESTIONS)}
     lines = [f"{line}  # {each.heading.partition(':')[0]}" for line, each in asked.items()]
     busy = any(_cell(row, each, runs).startswith("at most") for row in shown for each in QUESTIONS)
-    yield TAIL.format(commands="\n".join(reversed(lines)), busy=BUSY if busy else "")
+    earlier = any(run.metric_definitions == 1 and "write-outage" in run.figures for run in runs)
+    yield TAIL.format(
+        commands="\n".join(reversed(lines)),
+        earlier=EARLIER_OUTAGES if earlier else "",
+        busy=BUSY if busy else "",
+    )
     yield "| | options | version | tried | who replaces its leader, and what isn't as it ships |"
     yield "|---|---|---|---|---|"
     told: set[tuple[str, str]] = set()

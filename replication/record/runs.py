@@ -9,7 +9,7 @@ from datetime import UTC, datetime
 from multiprocessing import get_context
 from pathlib import Path
 
-from replication.analysis.findings import SideFindings, Verdict
+from replication.analysis.findings import METRIC_DEFINITIONS, SideFindings, Verdict
 from replication.analysis.measures import measure
 from replication.api import load_scenario, run
 from replication.errors import ConfigError, ReplicationError, check_format
@@ -17,7 +17,7 @@ from replication.host.lifeline import die_with_launcher
 from replication.record.questions import QUESTIONS, Question
 from replication.record.rows import Row, command
 
-FORMAT = 1
+FORMAT = 2
 FILE = "record.json"
 TRIES = 2  # of a run that does not answer everything, say because the machine was busy
 ACKNOWLEDGED = "acknowledged-writes"
@@ -59,6 +59,7 @@ class Run:
     doubt: str = ""  # why it shows nothing
     busy: bool = False  # the machine was: its times show nothing
     witnesses: dict[str, str] = field(default_factory=dict)  # by check: the first one, in words
+    metric_definitions: int = 1  # see ``RunFindings``
 
     @property
     def key(self) -> tuple[str, str, int]:
@@ -93,7 +94,10 @@ def write(folder: Path, runs: Iterable[Run]) -> None:
 
 
 def missing(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> list[Job]:
-    """Return the runs that are not there, or that were done with another version."""
+    """Return the runs that are not there, or that were done with another version.
+
+    Outages of an earlier definition are measured again too.
+    """
     there = {each.key: each for each in runs}
     found: dict[tuple[str, str, int], Job] = {}
     for row in rows:
@@ -102,7 +106,12 @@ def missing(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> l
             for seed in seeds:
                 job = Job(row, question.scenario, question.settings, seed)
                 run = there.get(job.key)
-                if run is None or run.version != version or not run.answers(question):
+                if (
+                    run is None
+                    or run.version != version
+                    or not run.answers(question)
+                    or (question.timed and run.metric_definitions < METRIC_DEFINITIONS)
+                ):
                     found.setdefault(job.key, job)
     return [*found.values()]
 
@@ -131,6 +140,7 @@ def perform(job: Job) -> Run:
         _doubt(side),
         side.machine.too_busy,
         {each.check: each.witnesses[0].words for each in side.findings.values() if each.witnesses},
+        METRIC_DEFINITIONS,
     )
 
 

@@ -29,7 +29,7 @@ MONTH_S = 30 * 24 * 3600
 ROWS = (
     ("A write takes (median)", WELL, "write-p50"),
     ("A read takes (median)", WELL, "read-p50"),
-    ("Nobody could write after a crash", CRASH, "write-outage"),
+    ("Write outage after a crash", CRASH, "write-outage"),
     ("Share of the busiest machine in the work", WELL, "busiest-node"),
 )
 

@@ -5,6 +5,7 @@ Each folder is named after the commit that its files were written for, or by.
 
 import json
 import sqlite3
+import tomllib
 from contextlib import closing
 from importlib import import_module
 from pathlib import Path
@@ -20,6 +21,8 @@ from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
 from replication.host.store import MAGIC, recover
+from replication.lab.answers import wrong
+from replication.lab.catalogue import find_lab, read_task
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
 from replication.v1 import storage_pb2
@@ -27,7 +30,8 @@ from tests.support.dynamo_cluster import SECOND, Cluster, compare_and_set
 
 EARLIER = Path(__file__).with_name("earlier")
 FIRST = EARLIER / "4dae28d"
-CARTS = {"4dae28d": "apples\npears\n", "daea6dd": "pears\n"}  # ``kv put`` reads first since then
+CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads first
+HAND_INS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
 RELEASES = sorted(EARLIER.iterdir())
 
 
@@ -67,7 +71,7 @@ def test_a_cluster_finds_its_data(release: Path, tmp_path: Path, backend: str) -
     try:
         assert command("kv", "get", "color", *out) == "blue\n"
         if backend == "dynamo":
-            assert command("kv", "get", "cart", *out) == CARTS[release.name]
+            assert command("kv", "get", "cart", *out) == CARTS.get(release.name, "pears\n")
     finally:
         command("down", *out)
 
@@ -124,6 +128,16 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
     assert old == now, "it is the same run"
 
 
+def test_a_database_tells_the_metric_definitions_of_old_and_new_runs_apart(
+    release: Path, results: Path, tmp_path: Path
+) -> None:
+    import_run(results, "new", api.analyse(copytree(release / "run", tmp_path / "runs/run")))
+    with closing(sqlite3.connect(results)) as database:
+        for table in ("runs", "measures", "comparison", "failover_report", "conflict_report"):
+            rows = database.execute(f"SELECT DISTINCT run = 'new', metric_definitions FROM {table}")
+            assert set(rows) == {(False, 1), (True, 2)}, table
+
+
 def test_a_backend_and_measures_of_the_first_release_are_known(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
@@ -150,6 +164,57 @@ def test_options_of_the_first_release_are_taken(tmp_path: Path) -> None:
 def test_a_lab_that_was_begun_is_judged_as_then(tmp_path: Path) -> None:
     copytree(EARLIER / "daea6dd/lab", tmp_path / "lab")
     assert command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
+
+
+def graded(folder: Path) -> list[str]:
+    """Return the problems with the answers of a hand-in."""
+    task = read_task(folder)
+    lab = find_lab(task.lab)
+    answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
+    return [
+        problem
+        for part in task.parts(lab)
+        for question in part.question
+        if question.since <= task.format
+        and (problem := wrong(question, answers, lab.folder, task.own_seed, task.format))
+    ]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("folder", sorted(HAND_INS.iterdir()), ids=lambda folder: folder.name)
+def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
+    assert graded(folder) == []
+
+
+@pytest.mark.long
+@pytest.mark.parametrize(
+    ("hand_in", "lock_format", "name", "answer", "accepted"),
+    [
+        ("01-one-crash-bob", 1, "dynamo-outage", {"above": "5ms", "below": "15ms"}, True),
+        ("01-one-crash-bob", 1, "dynamo-outage", {"above": "300ms", "below": "600ms"}, False),
+        ("01-one-crash-bob", 1, "raft-outage", {"above": "290ms", "below": "310ms"}, True),
+        ("01-one-crash-bob", 1, "raft-outage", {"above": "5ms", "below": "15ms"}, False),
+        ("01-one-crash-bob", 1, "dynamo-lost", {"above": 0}, False),
+        ("01-one-crash-bob", 2, "dynamo-outage", "no outage", True),
+        ("01-one-crash-bob", 2, "dynamo-outage", "302 ms", False),
+        ("01-one-crash-bob", 2, "raft-outage", "320 ms", False),
+        ("01-one-crash-bob", 2, "raft-acknowledged", 617, False),
+        ("01-one-crash-bob", 2, "dynamo-lost", 1, False),
+        ("01-one-crash-bob", 2, "dynamo-order", 0, False),
+        ("01-one-crash-bob", 2, "dynamo-order", "many", False),
+        ("01-one-crash-bob", 3, "dynamo-outage", "35.8 ms", False),
+        ("06-table-ada", 2, "stale-n3-w2-r1", 0, False),
+        ("06-table-ada", 2, "writes-n3-w3-r1", "100 %", False),
+    ],
+)
+def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
+    hand_in: str, lock_format: int, name: str, answer: object, accepted: bool
+) -> None:
+    task = read_task(HAND_INS / hand_in)
+    lab = find_lab(task.lab)
+    [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
+    problem = wrong(question, {name: answer}, lab.folder, task.own_seed, lock_format)
+    assert (problem is None) is accepted, problem
 
 
 def test_files_of_a_later_release_are_refused_as_such(tmp_path: Path) -> None:

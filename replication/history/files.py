@@ -17,7 +17,7 @@ from replication.errors import ConfigError, check_format
 from replication.history import FaultRecord, History, NodeEvent, Operation
 from replication.promises import Election, Promises
 
-FORMAT = 3
+FORMAT = 4
 T = TypeVar("T")
 
 

@@ -10,7 +10,7 @@ from replication.analysis.measures import measure
 from tests.support import recount
 
 SHORT = ("run.duration=3s", "run.warmup=0s", "expect=[]", "moment=[]")
-EARLY_FAULT = ("fault[1].at=500ms", "fault[1].for=1500ms")
+EARLY_FAULT = ("fault[1].at=1s", "fault[1].for=1500ms")
 RECOUNTS: dict[str, Callable[[recount.Recorded], int]] = {
     "lost-writes": lambda run: len(recount.lost_writes(run)),
     "lost-updates": recount.lost_updates,
@@ -28,6 +28,8 @@ CASES = [
      REGISTERS),
     ("split-brain:raft", "leader", EARLY_FAULT, REGISTERS, ()),
     ("leader-partition", "leader", EARLY_FAULT, REGISTERS, ()),
+    ("leader-crash", "leaderless", EARLY_FAULT, REGISTERS, ()),
+    ("leader-pause", "leader", EARLY_FAULT, REGISTERS, ()),
     ("concurrent-writers:put", "leader", ("run.duration=1s",), SETS,
      ("lost-updates", "lost-elements")),
     ("concurrent-writers:lww", "leaderless", ("run.duration=1s",), SETS,
@@ -63,3 +65,5 @@ def test_metrics_match_a_recount_from_the_history(
     recounted = {metric: RECOUNTS[metric](run) for metric in metrics}
     assert {metric: measure(findings.sides[side], metric) for metric in metrics} == recounted
     assert all(recounted[metric] > 0 for metric in nonzero), recounted
+    availability = recount.fault_writes_acknowledged(run) if run.faults else None
+    assert measure(findings.sides[side], "fault-writes-acknowledged") == availability

@@ -5,6 +5,7 @@ node events, and the stored values instead of write lineage.
 """
 
 import json
+import math
 from collections import Counter
 from dataclasses import dataclass
 from pathlib import Path
@@ -98,6 +99,59 @@ def lost_updates(run: Recorded) -> int:
 def lww_discarded(run: Recorded) -> int:
     """Return the elements missing from a last-write-wins store that no client race explains."""
     return len(lost_elements(run)) - len(lost_writes(run)) - lost_updates(run)
+
+
+def fault_writes_acknowledged(run: Recorded) -> float:
+    """Return the fraction of the writes due during any fault that were acknowledged.
+
+    A write that a crash, pause or partition held back until it had ended does not count. It was
+    held back if it took more than 1.5 times the 90th percentile before the first fault.
+    """
+    header, writes = run.header, _writes_with_due_time(run)
+    first_ns = min(fault["injected_ns"] for fault in run.faults)
+    acknowledged = [(due_ns, op["complete_ns"]) for due_ns, op in writes if op["outcome"] == "ok"]
+    healthy = sorted(done_ns - due_ns for due_ns, done_ns in acknowledged if done_ns < first_ns)
+    assert len(healthy) >= 10, "too few writes before the first fault"
+    normal_ns = 1.5 * healthy[math.ceil(0.9 * len(healthy)) - 1]
+
+    def in_force(at_ns: int, faults: list[Record]) -> list[int]:
+        """Return the ends of the faults that are in force at a measured moment."""
+        ends = [min(fault["healed_ns"], header["load_end_ns"]) for fault in faults]
+        return [
+            end_ns
+            for fault, end_ns in zip(faults, ends, strict=True)
+            if max(fault["injected_ns"], header["measure_start_ns"]) <= at_ns < end_ns
+        ]
+
+    blocking = [fault for fault in run.faults if fault["kind"] in ("kill", "pause", "partition")]
+
+    def held_back(due_ns: int, done_ns: int) -> bool:
+        until_ns = due_ns
+        while ends := in_force(until_ns, blocking):
+            until_ns = max(ends)
+        return due_ns < until_ns < done_ns and done_ns - due_ns > normal_ns
+
+    due = sum(bool(in_force(due_ns, run.faults)) for due_ns, _ in writes)
+    served = sum(
+        bool(in_force(due_ns, run.faults)) and not held_back(due_ns, done_ns)
+        for due_ns, done_ns in acknowledged
+    )
+    return served / due
+
+
+def _writes_with_due_time(run: Recorded) -> list[tuple[int, Record]]:
+    """Return each write with its due time, which includes the latency of a read that it needs."""
+    last_read: dict[str, Record] = {}
+    writes = []
+    for op in run.operations:
+        read = last_read.pop(op["client"], None)
+        if op["kind"] == "get":
+            last_read[op["client"]] = op
+        elif run.header["workload"] != "register" and "update" not in op and read is not None:
+            writes.append((op["intended_ns"] - (read["complete_ns"] - read["intended_ns"]), op))
+        else:
+            writes.append((op["intended_ns"], op))
+    return writes
 
 
 def _raced(run: Recorded, write: Record) -> bool:

@@ -34,9 +34,10 @@ _OF_NODES = {
     n1 (pid 4711) is gone: SIGKILL
     n2 (pid 4713) is gone: SIGKILL
     """,
-    "stop": """Shut nodes down gracefully; they stay down until `start` or `heal`.
+    "stop": """Shut nodes down gracefully, with SIGTERM.
 
-    A leader first transfers its leadership, if the system supports that.
+    They stay down until `start` or `heal`. A leader first transfers its leadership, if the system
+    supports that.
 
     \b
     $ replication fault stop leader

@@ -78,8 +78,8 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
         _vary(drawn, document.swarm, stream(first, "swarm", "vary", number))
     changes = [each for each in drawn["fault"] if each["kind"] in OF_MEMBERS]
     comes = changes or drawn["cluster"].get("spares")
-    fixed = any(load_backend(name).fixed_members for name in _backends(document))
-    if comes and (fixed or places_per_region(drawn)):
+    fixed = (load_backend(name).fixed_members for name in _backends(document))
+    if comes and (any(fixed) or places_per_region(drawn)):
         drawn["fault"] = [each for each in drawn["fault"] if each not in changes]
         drawn["cluster"].pop("spares", None)
     return {**drawn, "title": f"{raw.get('title', name)} (seed {seed})"}

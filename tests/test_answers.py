@@ -17,6 +17,7 @@ from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.findings_sample import leader_crash
+from tests.support.shipped_runs import WITH_FAULTS
 
 OUTAGE = "Nobody could write [for {write-outage} with {system}]."
 
@@ -141,11 +142,14 @@ def test_the_path_of_a_duration_says_in_what_it_counts() -> None:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", [each.name for each in list_scenarios()])
+@pytest.mark.parametrize(
+    "name", [each.name for each in list_scenarios() if each.name not in WITH_FAULTS]
+)
 def test_every_scenario_is_answered_from_its_run(name: str) -> None:
     """With a lighter load than its own: the sentence is to be filled, not to be striking.
 
     Where it asks about a real database, a cluster of ours takes its place: no simulation has one.
+    Scenarios with faults are in ``test_control_runs``.
     """
     scenario = load_scenario(name)
     first = f"{name}:{scenario.variants[0]}" if scenario.variants else name

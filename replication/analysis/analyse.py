@@ -8,7 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.checks import CHECKS, convergence, keep_ladder, ladder
-from replication.analysis.clients import effective_policy, tail_latency_causes
+from replication.analysis.clients import causes, effective_policy
 from replication.analysis.explain import explain
 from replication.analysis.failover import failovers
 from replication.analysis.findings import (
@@ -143,7 +143,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         settings=dict(history.settings),
         configuration=history.configuration,
         client_policy=effective_policy(view),
-        tail_latency_causes=tail_latency_causes(view),
+        causes=causes(view),
     )
 
 

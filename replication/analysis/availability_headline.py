@@ -16,12 +16,15 @@ def outage_metrics(template: str) -> list[Measure]:
     return [metric for metric in metrics_in(template) if metric.is_outage]
 
 
-def no_outage(side: SideFindings, outages: Sequence[Measure]) -> str:
+def no_outage(side: SideFindings, outages: Sequence[Measure], template: str) -> str:
     """Return "Dynamo had no outage; 5 of its 568 writes failed or timed out."."""
-    kinds = dict.fromkeys("read" if "read" in metric.name else "write" for metric in outages)
-    others = [kind for kind in ("read", "write") if kind not in kinds]
-    # Name the kind where the other one did have an outage.
-    subject = f"{next(iter(kinds))} outage" if _has_outage(side, others) else "outage"
+    kinds = _kinds(outages)
+    # Name the kind where the other one had an outage, or has a sentence of its own.
+    ambiguous = any(
+        other in _kinds(outage_metrics(template)) or measure(side, f"{other}-outage")
+        for other in {"read", "write"}.difference(kinds)
+    )
+    subject = f"{kinds[0]} outage" if ambiguous else "outage"
     failures = [
         f"{unserved:,.0f} of its {measure(side, f'requested-{kind}s'):,.0f} {kind}s"
         for kind in kinds
@@ -31,8 +34,8 @@ def no_outage(side: SideFindings, outages: Sequence[Measure]) -> str:
     return f"{side.title} had no {subject}{failed}."
 
 
-def _has_outage(side: SideFindings, kinds: Sequence[str]) -> bool:
-    return any(measure(side, f"{kind}-outage") for kind in kinds)
+def _kinds(outages: Sequence[Measure]) -> list[str]:
+    return list(dict.fromkeys("read" if "read" in metric.name else "write" for metric in outages))
 
 
 def partial_availability(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:

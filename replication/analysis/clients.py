@@ -2,8 +2,9 @@
 
 from statistics import fmean, median
 
+from replication.analysis.leadership import disables
 from replication.analysis.view import View
-from replication.errors import QuorumUnreachable
+from replication.errors import QuorumTimeout, QuorumUnreachable
 from replication.history import FaultRecord, Operation, Outcome
 from replication.plan.client_policy import REFUSALS
 from replication.protocol import MILLISECOND_NS, Family
@@ -16,6 +17,8 @@ TAIL_FRACTION = 0.01  # fewer slow requests do not reach the 99th percentile
 FORWARDING_COST_NS_MIN = 5 * MILLISECOND_NS  # that a network fault adds to the mean latency
 FORWARDING_FACTOR_MIN = 1.25  # mean latency of forwarded requests over that of the others
 REQUESTS_MIN = 20  # for a mean
+QUORUM_FAILURES_MIN = 0.1  # of the requests during a fault
+_QUORUM_ERRORS = (QuorumUnreachable.__name__, QuorumTimeout.__name__)
 
 
 def effective_policy(view: View) -> dict[str, str]:
@@ -27,20 +30,40 @@ def effective_policy(view: View) -> dict[str, str]:
     return policy
 
 
-def tail_latency_causes(view: View) -> list[str]:
-    """Return a sentence for each disk or network fault that a quorum store did not mask.
+def causes(view: View) -> list[str]:
+    """Return a sentence for each fault that a quorum store did not mask.
 
     A quorum is expected to mask a slow replica, so a reader needs to know when it does not.
     """
     if not any(operation.replicas for operation in view.operations):
         return []
     explainers = {"disk": _slow_disk_cause, "loss": _forwarding_cause, "delay": _forwarding_cause}
-    causes = (
+    found = (
         explainers[fault.kind](view, fault)
         for fault in view.history.faults
         if fault.kind in explainers and fault.effective and not fault.takes_down
     )
-    return [cause for cause in causes if cause]
+    return [cause for cause in (*found, _strict_quorum_cause(view)) if cause]
+
+
+def _strict_quorum_cause(view: View) -> str | None:
+    """Explain why a leaderless store was unavailable for some keys during the faults."""
+    promises, requests = view.history.promises, view.columns
+    if view.history.settings.get("quorum") != "strict":
+        return None
+    during = [
+        operation
+        for operation, due_ns in zip(requests.operations, requests.intended.tolist(), strict=True)
+        if any(disables(w.fault) and w.start_ns <= due_ns < w.end_ns for w in view.faults)
+    ]
+    failed = sum(operation.error in _QUORUM_ERRORS for operation in during)
+    if failed <= QUORUM_FAILURES_MIN * len(during):
+        return None
+    return (
+        f"{failed:,} of {len(during):,} requests during the fault found no quorum among their "
+        f"key's {promises.n} replicas: a strict quorum, unlike a sloppy one, uses no "
+        "fallback nodes."
+    )
 
 
 def _forwarding_cause(view: View, fault: FaultRecord) -> str | None:
@@ -109,10 +132,10 @@ def _slow_disk_cause(view: View, fault: FaultRecord) -> str | None:
         "queued behind their client's previous request": queued,
     }
     counts["had another cause"] = len(slow) - sum(counts.values())
-    causes = "; ".join(f"{count:,} {cause}" for cause, count in counts.items() if count)
+    listed = "; ".join(f"{count:,} {cause}" for cause, count in counts.items() if count)
     return (
         f"{len(slow):,} of {len(during):,} requests took over {limit_ns / MILLISECOND_NS:.0f} ms "
-        f"during the disk fault: {causes}."
+        f"during the disk fault: {listed}."
     )
 
 

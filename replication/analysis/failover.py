@@ -1,7 +1,7 @@
 """The failover ledger: what each fault cost, step by step, and what the timeouts predict.
 
-There is one ledger per kill, restart, pause and partition, and for other faults that cost a leader
-its place. A leaderless side has no elections, so its ledger has fewer steps.
+There is one ledger per kill, stop, restart, pause and partition, and for other faults that cost a
+leader its place. A leaderless side has no elections, so its ledger has fewer steps.
 
 - *detected*: another node starts the first election after the fault, pre-votes included; on a
   leaderless side, a node outside the fault suspects one inside it.

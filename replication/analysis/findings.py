@@ -61,7 +61,9 @@ class Witness:
     key: str | None = None
     operations: list[int] = field(default_factory=list)  # indexes into the history
     at_ns: int | None = None
-    causes: list[str] = field(default_factory=list)  # sentences: what the history tells of why
+    causes: list[str] = field(
+        default_factory=list
+    )  # sentences on why a fault was not masked: what the history tells of why
     picture: WitnessPicture | None = None
 
 
@@ -177,7 +179,7 @@ class SideFindings:
     settings: dict[str, Any] = field(default_factory=dict)
     configuration: str = ""  # for column heads: "N=3 R=2 W=2, strict, siblings"
     client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
-    tail_latency_causes: list[str] = field(default_factory=list)  # sentences
+    causes: list[str] = field(default_factory=list)  # sentences on why a fault was not masked
 
     @property
     def client_groups(self) -> list[str]:

@@ -104,7 +104,7 @@ def _filled(template: str, sides: Mapping[str, SideFindings]) -> str:
             text = text.replace(f"[{part}]", ("; " if _JOINED.search(part) else ", ").join(clauses))
         else:
             said.append(text[:1].upper() + text[1:])
-        said += (no_outage(side, outages) for side in unaffected.values())
+        said += (no_outage(side, outages, template) for side in unaffected.values())
     return " ".join(said)
 
 

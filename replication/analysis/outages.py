@@ -7,16 +7,15 @@ An interval between two served requests is an outage if all of the following hol
    normal latency of the slowest region, and 50 ms, whichever is longest.
 2. A request that was due in it failed, or exceeded the normal latency of its region.
 3. It is not a chance run of failures in a partially available cluster. A leader election in the
-   interval rules that out, and so does a closed loop whose clients were all blocked. Otherwise, if
-   a fraction p of the neighbouring requests was not served either, k unserved requests in a row
-   must be improbable: p^k < 10^-5.
+   interval rules that out, and so does a closed loop whose clients were all blocked. Otherwise so
+   many unserved requests in a row must have a probability below 10^-5, given how many of the
+   neighbouring requests failed or were similarly slow.
 
 An outage ends with the next served request. It begins between the last served request and the first
 unserved one: at the injection of a fault if there was one, so that it does not depend on when the
 next request happened to arrive.
 """
 
-from collections.abc import Iterator
 from dataclasses import dataclass
 
 import numpy as np
@@ -161,17 +160,17 @@ class _Requests:
 
     def _coincidence(self, unserved: Times, outage: Outage) -> float:
         """Return the probability of so many unserved requests in a row, given their neighbours."""
-        fraction = max(self._unserved_fractions(int(unserved[0]), outage))
-        return float(min(fraction, UNSERVED_FRACTION_MAX) ** len(unserved))
-
-    def _unserved_fractions(self, first_unserved: int, outage: Outage) -> Iterator[float]:
-        """Yield the fraction of failed or similarly slow requests before and after an interval."""
-        following = int(np.searchsorted(self._due, outage.end_ns))
+        first, following = int(unserved[0]), int(np.searchsorted(self._due, outage.end_ns))
+        probabilities = []
         for side in (
-            slice(max(0, first_unserved - NEIGHBOURS), first_unserved),
+            slice(max(0, first - NEIGHBOURS), first),
             slice(following, following + NEIGHBOURS),
         ):
             limit_ns = np.maximum(self._normal_ns[side], outage.duration_ns // 2)
-            unserved = ~self.served[side] | (self.complete[side] - self._due[side] > limit_ns)
-            # Laplace's rule of succession: no failure among a few does not mean that none occur.
-            yield (np.count_nonzero(unserved) + 1) / (len(unserved) + 2) if len(unserved) else 0.0
+            failed = ~self.served[side] | (self.complete[side] - self._due[side] > limit_ns)
+            if len(failed):
+                # Laplace's rule of succession, applied to one request after the other.
+                run = np.arange(len(unserved))
+                odds = (np.count_nonzero(failed) + 1 + run) / (len(failed) + 2 + run)
+                probabilities.append(float(np.prod(np.minimum(odds, UNSERVED_FRACTION_MAX))))
+        return max(probabilities, default=0.0)

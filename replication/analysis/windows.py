@@ -3,7 +3,7 @@
 A request belongs to the window in which it was due. *During* is from the injection of a fault until
 it is healed. *Before* and *after* are the adjacent intervals without any fault, so overlapping
 faults share them. Fault 0 stands for all faults together: before the first, during any, and after
-the last.
+the last. A request that is in flight at the injection is left out of *before*, the baseline.
 
 A request that a crash, pause or partition blocks may still succeed within its timeout, after the
 fault has ended. It is *late*, and does not count as acknowledged during the fault. Otherwise an
@@ -148,6 +148,8 @@ class _Recorder:
         for name, clients in groups.items():
             for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
                 selected = self._due_in(intervals) & self._requests.of(clients)
+                if period == BEFORE:
+                    selected &= self._requests.complete < intervals[-1][1]
                 yield WindowMetrics(
                     window_name(period, name, fault),
                     fault,

@@ -38,7 +38,7 @@ def _causes(runs: Sequence[RunFindings]) -> Iterator[str]:
     reported: set[tuple[str, str]] = set()
     for run in runs:
         for family, side in run.sides.items():
-            if not side.tail_latency_causes or (run.name, family) in reported:
+            if not side.causes or (run.name, family) in reported:
                 continue
             reported.add((run.name, family))
             name = side.title
@@ -46,4 +46,4 @@ def _causes(runs: Sequence[RunFindings]) -> Iterator[str]:
                 name += f", {run.name.partition(':')[2] or run.name}"
             if several_seeds:
                 name += f", seed {run.seed}"
-            yield from (f"{name}: {cause}" for cause in side.tail_latency_causes)
+            yield from (f"{name}: {cause}" for cause in side.causes)

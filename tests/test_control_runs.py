@@ -17,10 +17,10 @@ RATE_MAX = 100
 TOLERATED = {
     *("add-and-remove-node", "crash-loop", "follower-crash", "lagging-follower", "late-answers"),
     *("leave-with-hints", "one-after-another", "power-cut", "raftos-specimen", "real-pause"),
-    *("rolling-restart", "storm", "torn-write"),
+    *("reads-from-followers", "rolling-restart", "storm", "torn-write"),
 }
 # The answers of these say that their anomalies need no fault.
-ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "transfers"}
+ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "reads-from-followers", "transfers"}
 DAMAGING_VARIANT = {"split-brain": "fencing-off"}
 
 

@@ -6,6 +6,8 @@ seeds as one likes: ``tests/support/scenario_seeds.py``.
 
 import pytest
 
+from replication import api
+from replication.analysis.measures import measure
 from replication.plan.scenario import make_plan
 from tests.support.scenario_seeds import leaderless, scenario
 
@@ -53,3 +55,16 @@ def test_each_variant_expects_something_of_its_own(name: str) -> None:
     plans = [make_plan(scenario(f"{base}:{variant}"), 1) for variant in variants]
     assert all(any(each.side != "leader" for each in plan.expectations) for plan in plans)
     assert len({repr(plan.expectations) for plan in plans}) == len(variants)
+
+
+@pytest.mark.long
+def test_the_quorum_table_shows_what_w_and_r_cost() -> None:
+    def latencies(variant: str) -> tuple[float | None, float | None]:
+        wanted = api.Virtual(scenario(f"quorum-table:{variant}"), 5, ["leaderless"], load_only=True)
+        [run] = api.simulate_each([wanted], runs=None, workers=1)
+        side = run.sides["leaderless"]
+        return measure(side, "fault1-write-p50"), measure(side, "fault1-read-p50")
+
+    (w1, r3), (w2, r2), (w3, r1) = map(latencies, ("n3-w1-r3", "n3-w2-r2", "n3-w3-r1"))
+    assert w1 < w2 < w3
+    assert r1 < r2 < r3

@@ -286,6 +286,8 @@ MEASURES: tuple[Measure, ...] = (
         ("handoff-time", "hints brought to a returning node within", "handoffs.*.duration_ns"),
         ("handoff-p90", "latency while hints were delivered, 90th percentile",
          "handoffs.*.during.p90_ms"),
+        ("handoff-p99", "latency while hints were delivered, 99th percentile",
+         "handoffs.*.during.p99_ms"),
         ("hints-refused", "hints refused for a node that was away",
          "handoffs.*.refused_count", *_INSIDE),
         ("merkle-keys", "keys brought up to date by Merkle trees",

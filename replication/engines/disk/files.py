@@ -1,4 +1,4 @@
-"""The files of a disk: each request of the kernel is done to the folder below."""
+"""The files of a simulated disk: applies each FUSE request to the underlying folder."""
 
 import errno
 import os
@@ -12,13 +12,13 @@ from replication.engines.disk import fuse
 from replication.engines.disk.fuse import Ask, Change
 from replication.engines.disk.unsynced import Data, Folder, Names
 
-ROOT = 1  # its number
-WRITTEN_BACK_S = 30.0  # after which Linux writes data by itself
+ROOT = 1  # node number of the root folder
+WRITTEN_BACK_S = 30.0  # age at which Linux writes dirty data back without a sync
 NO_REPLACE = 1
 
 
 class Node(Folder):
-    """A file or folder that the kernel knows by a number. It is open while anybody needs it."""
+    """A file or folder that the kernel knows by number. It stays open while it is referenced."""
 
     __slots__ = ("content", "inode", "is_spared", "lookups", "number", "unsynced")
 
@@ -26,19 +26,19 @@ class Node(Folder):
         super().__init__(descriptor)
         self.number = number
         self.inode = inode
-        self.lookups = 0  # that the kernel has not forgotten
+        self.lookups = 0  # lookups that the kernel has not yet forgotten
         self.content = -1  # another descriptor, to read and write
         self.unsynced: Data | None = None
-        self.is_spared = False  # nothing that is written to it is lost
+        self.is_spared = False  # if set, writes to it are never lost
 
     def __del__(self) -> None:
-        for each in (self.descriptor, self.content):
-            if each >= 0:
-                os.close(each)
+        for descriptor in (self.descriptor, self.content):
+            if descriptor >= 0:
+                os.close(descriptor)
 
     @property
     def place(self) -> str:
-        """Return a path to it that holds whatever it is called."""
+        """Return a path to the node that stays valid across renames."""
         return f"/proc/self/fd/{self.descriptor}"
 
     def opened(self) -> int:
@@ -49,10 +49,10 @@ class Node(Folder):
 
 
 class Files:
-    """All that lies below a folder."""
+    """The file tree under one folder."""
 
     def __init__(self, folder: Path, spared: str) -> None:
-        """The file ``spared`` in ``folder`` outlives every cut, with all that was written."""
+        """The file ``spared`` in ``folder`` keeps all its writes through a power loss."""
         root = Node(os.open(folder, os.O_PATH | os.O_CLOEXEC), ROOT, _inode(os.stat(folder)))
         self._nodes = {ROOT: root}
         self._by_inode = {root.inode: root}
@@ -62,7 +62,7 @@ class Files:
         self._names = Names(folder.parent)
         self._listings: dict[int, list[bytes]] = {}  # of folders that are open
         self._opened = 0
-        self.full = False  # whether everything that takes room is refused
+        self.full = False  # whether operations that need space fail with ENOSPC
         self.refused = 0
         self._does: dict[int, Callable[[Node, memoryview], bytes]] = {
             Ask.LOOKUP: self._lookup,
@@ -88,40 +88,40 @@ class Files:
         }
 
     def answer(self, what: int, number: int, asked: memoryview) -> bytes:
-        """Do what the kernel asks of a node; raise OSError with what it is to be told."""
+        """Execute a FUSE request on a node; raise OSError with the errno for the reply."""
         if what not in self._does:
             raise OSError(errno.ENOSYS, "nobody needs it")
         return self._does[what](self._nodes[number], asked)
 
-    # What the kernel knows.
+    # Lookups, attributes and listings.
 
     def _lookup(self, folder: Node, asked: memoryview) -> bytes:
         return self._known(folder, bytes(asked[:-1]))
 
     def _known(self, folder: Node, name: bytes) -> bytes:
-        """Return what is called so, which the kernel knows from now on."""
+        """Look up ``name``, count the kernel's reference to it, and return its entry."""
         flags = os.O_PATH | os.O_NOFOLLOW | os.O_CLOEXEC
         descriptor = os.open(name, flags, dir_fd=folder.descriptor)
-        found = os.fstat(descriptor)
-        node = self._by_inode.get(_inode(found))
+        status = os.fstat(descriptor)
+        node = self._by_inode.get(_inode(status))
         if node is None:
             self._last += 1
-            node = Node(descriptor, self._last, _inode(found))
+            node = Node(descriptor, self._last, _inode(status))
             node.is_spared = (folder, name) == self._spared
             self._nodes[node.number] = self._by_inode[node.inode] = node
         else:
             os.close(descriptor)
         node.lookups += 1
-        return fuse.entry(node.number, found)
+        return fuse.entry(node.number, status)
 
     def forget(self, number: int, times: int) -> None:
-        """The kernel has forgotten ``times`` lookups of a node."""
+        """Release ``times`` of the kernel's references to a node."""
         node = self._nodes[number]
         node.lookups -= times
         self._drop(node)
 
     def _drop(self, node: Node) -> None:
-        """Close a node that nobody needs any more."""
+        """Close a node that has no references and no unsynced data."""
         if node.lookups <= 0 and node.unsynced is None and node.number != ROOT:
             del self._nodes[node.number], self._by_inode[node.inode]
 
@@ -129,9 +129,9 @@ class Files:
         return fuse.attributes(os.fstat(node.descriptor))
 
     def _set_attributes(self, node: Node, asked: memoryview) -> bytes:
-        told = fuse.CHANGED.unpack_from(asked)
-        valid, size, atime, mtime = told[0], told[3], told[5], told[6]
-        atime_ns, mtime_ns, mode, uid, gid = told[8], told[9], told[11], told[13], told[14]
+        raw = fuse.CHANGED.unpack_from(asked)
+        valid, size, atime, mtime = raw[0], raw[3], raw[5], raw[6]
+        atime_ns, mtime_ns, mode, uid, gid = raw[8], raw[9], raw[11], raw[13], raw[14]
         if valid & Change.SIZE:
             self._change(node).resize(size)
             os.ftruncate(node.opened(), size)
@@ -141,12 +141,12 @@ class Files:
             owner = uid if valid & Change.UID else -1, gid if valid & Change.GID else -1
             os.chown(node.place, *owner)
         if valid & (Change.ATIME | Change.MTIME):
-            found, now_ns = os.fstat(node.descriptor), time.time_ns()
+            status, now_ns = os.fstat(node.descriptor), time.time_ns()
             read_ns = now_ns if valid & Change.ATIME_NOW else atime * 10**9 + atime_ns
             written_ns = now_ns if valid & Change.MTIME_NOW else mtime * 10**9 + mtime_ns
             times_ns = (
-                read_ns if valid & Change.ATIME else found.st_atime_ns,
-                written_ns if valid & Change.MTIME else found.st_mtime_ns,
+                read_ns if valid & Change.ATIME else status.st_atime_ns,
+                written_ns if valid & Change.MTIME else status.st_mtime_ns,
             )
             os.utime(node.place, ns=times_ns)
         return self._get_attributes(node, asked)
@@ -155,23 +155,25 @@ class Files:
         return fuse.room(os.statvfs(self._nodes[ROOT].place), full=self.full)
 
     def _open_folder(self, folder: Node, _: memoryview) -> bytes:
-        """Remember what is in it now: it may change while somebody reads it in parts."""
-        with os.scandir(folder.place) as found:
-            each = [(os.fsencode(one.name), one.stat(follow_symlinks=False)) for one in found]
+        """Snapshot the folder's entries: they may change while a process reads them in parts."""
+        with os.scandir(folder.place) as scan:
+            entries = [
+                (os.fsencode(entry.name), entry.stat(follow_symlinks=False)) for entry in scan
+            ]
         self._opened += 1
         self._listings[self._opened] = [
-            fuse.listed(place, name, one.st_ino, one.st_mode)
-            for place, (name, one) in enumerate(each, 1)
+            fuse.listed(offset, name, status.st_ino, status.st_mode)
+            for offset, (name, status) in enumerate(entries, 1)
         ]
         return fuse.OPENED.pack(self._opened, 0, 0)
 
     def _list(self, folder: Node, asked: memoryview) -> bytes:
-        opened, place, size, *_ = fuse.TRANSFER.unpack_from(asked)
+        opened, offset, size, *_ = fuse.TRANSFER.unpack_from(asked)
         answer = b""
-        for line in self._listings[opened][place:]:
-            if len(answer) + len(line) > size:
+        for entry in self._listings[opened][offset:]:
+            if len(answer) + len(entry) > size:
                 break
-            answer += line
+            answer += entry
         return answer
 
     def _close_folder(self, _: Node, asked: memoryview) -> bytes:
@@ -181,7 +183,7 @@ class Files:
     # Data.
 
     def _change(self, node: Node) -> Data:
-        """Return what is kept of a file that is about to change."""
+        """Return the undo record of a file that is about to change."""
         if node.unsynced is None:
             node.unsynced = Data(node.opened(), time.monotonic())
             self._unsynced.add(node)
@@ -203,8 +205,8 @@ class Files:
             data = self._change(file)
             data.keep(offset, offset + size)
             data.written += size
-        done = os.pwrite(file.opened(), asked[fuse.TRANSFER.size :], offset)
-        return fuse.WRITTEN.pack(done, 0)
+        written = os.pwrite(file.opened(), asked[fuse.TRANSFER.size :], offset)
+        return fuse.WRITTEN.pack(written, 0)
 
     def _allocate(self, file: Node, asked: memoryview) -> bytes:
         _, offset, length, mode, _ = fuse.ALLOCATED.unpack_from(asked)
@@ -272,8 +274,8 @@ class Files:
         return self._renamed(folder, self._nodes[to], 0, bytes(asked[fuse.NUMBER.size : -1]))
 
     def _rename_as_told(self, folder: Node, asked: memoryview) -> bytes:
-        to, how, _ = fuse.MOVED.unpack_from(asked)
-        return self._renamed(folder, self._nodes[to], how, bytes(asked[fuse.MOVED.size : -1]))
+        to, flags, _ = fuse.MOVED.unpack_from(asked)
+        return self._renamed(folder, self._nodes[to], flags, bytes(asked[fuse.MOVED.size : -1]))
 
     def _renamed(self, folder: Node, to: Node, how: int, names: bytes) -> bytes:
         if how & ~NO_REPLACE:
@@ -299,10 +301,10 @@ class Files:
         self._names.move(folder, name, to, new)
         return b""
 
-    # What is on the disk.
+    # Durability.
 
     def sync(self, number: int) -> None:
-        """Let a file or folder be on the disk, and with it all names."""
+        """Make a file or folder durable, and with it all directory changes."""
         self._written(self._nodes[number])
         self._write_journal()
 
@@ -321,7 +323,7 @@ class Files:
         self._names.journaled()
 
     def write_back(self) -> None:
-        """Do what Linux does by itself every few seconds."""
+        """Simulate Linux's periodic writeback of old data and its journal commit."""
         old_s = time.monotonic() - WRITTEN_BACK_S
         for node in list(self._unsynced):
             if node.unsynced is not None and node.unsynced.since_s < old_s:
@@ -329,22 +331,22 @@ class Files:
         self._write_journal()
 
     def settle(self) -> None:
-        """Let everything be on the disk."""
+        """Make all writes durable."""
         for node in list(self._unsynced):
             self._written(node)
         self._write_journal()
 
     def take_back(self, torn: Random | None) -> dict[str, int]:
-        """Lose what was not synced, or with ``torn`` a part of it; return how much that was."""
+        """Discard the unsynced writes, or with ``torn`` some of them; return their amount."""
         lost = [node.unsynced for node in self._unsynced if node.unsynced is not None]
-        for each in lost:
-            each.take_back(torn)
+        for data in lost:
+            data.take_back(torn)
         names = self._names.take_back()
-        written = [each.written for each in lost if each.written]
+        written = [data.written for data in lost if data.written]
         return {"bytes": sum(written), "files": len(written), "names": names}
 
     def close(self) -> None:
-        """Leave nothing but the folder as it is now."""
+        """Remove the saved copies of deleted files, leaving the folder as it is."""
         self._names.close()
 
 

@@ -1,7 +1,7 @@
-"""The kernel's protocol for file systems in user space: its structs, and how one is mounted.
+"""The kernel's FUSE protocol: its structs, and mounting.
 
-They are those of include/uapi/linux/fuse.h. No libfuse, no fusermount: whoever is root in a
-namespace may open /dev/fuse and mount.
+The structs follow include/uapi/linux/fuse.h. Neither libfuse nor fusermount is needed: root in a
+user namespace may open /dev/fuse and mount.
 """
 
 import ctypes
@@ -14,7 +14,7 @@ from typing import Final
 
 
 class Ask(IntEnum):
-    """What is asked. There are more: who is answered ENOSYS to one does without it for ever."""
+    """FUSE opcodes. Others get ENOSYS, after which the kernel stops sending them."""
 
     LOOKUP = 1
     FORGET = 2
@@ -47,16 +47,16 @@ class Ask(IntEnum):
 VERSION: Final = 7, 31
 BLOCK: Final = 4096
 TRANSFER_MAX: Final = 1 << 20  # bytes of one read or write
-VALID_S: Final = 1 << 30  # for which the kernel may remember names: nobody else changes them
+VALID_S: Final = 1 << 30  # how long the kernel may cache names: no other process changes them
 BIG_WRITES, MAX_PAGES = 1 << 5, 1 << 22  # capabilities: writes of more than 4, and 128 KB
 IN_BACKGROUND, CONGESTED = 64, 48  # requests
 MS_NOSUID, MS_NODEV, MNT_DETACH = 2, 4, 2
-ALLOCATE_SIZE_STAYS, ALLOCATE_MODES = 1, 1 | 2 | 16  # also: a hole, and zeros
+ALLOCATE_SIZE_STAYS, ALLOCATE_MODES = 1, 1 | 2 | 16  # keep size, punch hole, zero range
 
-REQUEST: Final = struct.Struct("<IIQQIIIHH")  # length, what, its number, node, uid, gid, pid
-ANSWER: Final = struct.Struct("<IiQ")  # length, error, number of the request
+REQUEST: Final = struct.Struct("<IIQQIIIHH")  # length, opcode, id, node, uid, gid, pid
+ANSWER: Final = struct.Struct("<IiQ")  # length, error, request id
 NUMBER: Final = struct.Struct("<Q")
-FORGOTTEN: Final = struct.Struct("<QQ")  # node, times
+FORGOTTEN: Final = struct.Struct("<QQ")  # node, lookup count
 TRANSFER: Final = struct.Struct("<QQIIQII")  # handle, offset, size; of reads and writes
 WRITTEN: Final = struct.Struct("<II")
 ALLOCATED: Final = struct.Struct("<QQQII")  # handle, offset, length, mode
@@ -78,7 +78,7 @@ _libc.fallocate.argtypes = ctypes.c_int, ctypes.c_int, ctypes.c_long, ctypes.c_l
 
 
 class Change(IntEnum):
-    """The fields of CHANGED that are valid, and for times whether they are the present one."""
+    """Flags for the valid fields of CHANGED; the _NOW flags select the current time."""
 
     MODE = 1
     UID = 2
@@ -97,7 +97,7 @@ def _checked(result: int) -> None:
 
 
 def mount(folder: Path) -> int:
-    """Lay a file system over ``folder``; return the descriptor at which its requests come."""
+    """Mount a FUSE file system over ``folder``; return the descriptor for its requests."""
     device = os.open("/dev/fuse", os.O_RDWR | os.O_NONBLOCK | os.O_CLOEXEC)
     options = (
         f"fd={device},rootmode=40000,user_id={os.geteuid()},group_id={os.getegid()},allow_other"
@@ -108,38 +108,38 @@ def mount(folder: Path) -> int:
 
 
 def unmount(folder: Path, device: int) -> None:
-    """Take it away, whoever uses it."""
-    os.close(device)  # first: the kernel would ask for something, and nobody would answer
+    """Unmount the file system, even if it is in use."""
+    os.close(device)  # first, or the kernel would wait for replies that never come
     _checked(_libc.umount2(os.fsencode(folder), MNT_DETACH))
 
 
 def allocate(descriptor: int, mode: int, offset: int, length: int) -> None:
-    """Do what fallocate(2) does, with all its modes."""
+    """Call fallocate(2), with any of its modes."""
     _checked(_libc.fallocate(descriptor, mode, offset, length))
 
 
 def link(descriptor: int, folder: int, name: bytes) -> None:
-    """Give another name to a file that is open, even with O_PATH."""
+    """Create a hard link to an open file, even one opened with O_PATH."""
     source, follow = f"/proc/self/fd/{descriptor}".encode(), 0x400
     _checked(_libc.linkat(-100, source, folder, name, follow))
 
 
 def init(asked: memoryview) -> bytes:
-    """Return what is agreed on at the beginning."""
-    _, _, ahead, offered = _INIT.unpack_from(asked)
+    """Return the reply to INIT: protocol version, capabilities and limits."""
+    _, _, readahead, offered = _INIT.unpack_from(asked)
     wanted = offered & (BIG_WRITES | MAX_PAGES)
     pages = TRANSFER_MAX // BLOCK
-    how = ahead, wanted, IN_BACKGROUND, CONGESTED, TRANSFER_MAX, 1, pages, 0
-    return _INIT_ANSWER.pack(*VERSION, *how, *[0] * 8)
+    limits = readahead, wanted, IN_BACKGROUND, CONGESTED, TRANSFER_MAX, 1, pages, 0
+    return _INIT_ANSWER.pack(*VERSION, *limits, *[0] * 8)
 
 
 def attributes(found: os.stat_result) -> bytes:
-    """Return what a node is, as the answer to GETATTR and SETATTR."""
+    """Encode a node's attributes as the reply to GETATTR or SETATTR."""
     return _VALID.pack(VALID_S, 0, 0) + _packed(found)
 
 
 def entry(number: int, found: os.stat_result) -> bytes:
-    """Return under which number a name is known from now on, and what is there."""
+    """Encode the reply to a lookup: the node's number and attributes."""
     return _ENTRY.pack(number, 0, VALID_S, VALID_S, 0, 0) + _packed(found)
 
 
@@ -147,20 +147,20 @@ def _packed(found: os.stat_result) -> bytes:
     times_ns = found.st_atime_ns, found.st_mtime_ns, found.st_ctime_ns
     return _ATTRIBUTES.pack(
         *(found.st_ino, found.st_size, found.st_blocks),
-        *(each // 10**9 for each in times_ns),
-        *(each % 10**9 for each in times_ns),
+        *(time_ns // 10**9 for time_ns in times_ns),
+        *(time_ns % 10**9 for time_ns in times_ns),
         *(found.st_mode, found.st_nlink, found.st_uid, found.st_gid, 0, BLOCK, 0),
     )
 
 
 def listed(place: int, name: bytes, inode: int, mode: int) -> bytes:
-    """Return one line of a folder; the next one has the next ``place``."""
+    """Encode one directory entry; ``place`` is the offset at which the listing continues."""
     head = _LISTED.pack(inode, place, len(name), stat.S_IFMT(mode) >> 12)
     return (head + name).ljust(-(-(len(head) + len(name)) // 8) * 8, b"\0")
 
 
 def room(found: os.statvfs_result, *, full: bool) -> bytes:
-    """Return how much can be written."""
+    """Encode the reply to STATFS, with no free blocks if ``full``."""
     free = 0 if full else found.f_bavail
     counts = found.f_blocks, free, free, found.f_files, found.f_ffree
     return _ROOM.pack(*counts, found.f_bsize, found.f_namemax, found.f_frsize, *[0] * 7)

@@ -1,11 +1,11 @@
-"""The program of one disk: ``python -m replication.engines.disk.server FOLDER SPARED``.
+"""The server of one simulated disk: ``python -m replication.engines.disk.server FOLDER SPARED``.
 
-It lies over FOLDER until its standard input ends. The file SPARED there outlives every cut. What is
-to become of it are lines on its standard input, and each is answered with a line of JSON:
+It is mounted over FOLDER until its standard input closes. The file SPARED in it survives every
+power loss. It reads one command per line from standard input, and answers each with a line of JSON:
 
-    settle                    everything counts as synced
-    set SLOW_NS STALLED FULL  syncs take longer, none ends (1), whatever takes room is refused (1)
-    cut TORN                  lose what was not synced, or a part of it (1), and end
+    settle                    mark all writes as synced
+    set SLOW_NS STALLED FULL  delay syncs, stall them (1), fail operations that need space (1)
+    cut TORN                  discard the unsynced writes, or some of them (1), and exit
 """
 
 import contextlib
@@ -25,25 +25,25 @@ from replication.engines.disk import fuse
 from replication.engines.disk.files import Files
 from replication.engines.disk.fuse import Ask
 
-WRITE_BACK_S = 5.0  # how often Linux does it
-LOOK_S = 0.05  # how often it is seen whether who waits for a sync was killed
+WRITE_BACK_S = 5.0  # interval of Linux's periodic writeback
+LOOK_S = 0.05  # how often to check whether a process that waits for a sync was killed
 KILLED = 1 << 8  # SIGKILL among pending signals
 
 
 class Sync(NamedTuple):
-    """One that has not ended yet."""
+    """A pending sync request."""
 
     due_s: float
     request: int
-    number: int  # of the file or folder
+    number: int  # node number of the file or folder
     pid: int
 
 
 class Disk:
-    """It does one thing at a time, and never waits for a disk itself."""
+    """A single-threaded FUSE server that never syncs the real disk."""
 
-    # The page cache below outlives every SIGKILL, so there is no need to wait. And while a sync is
-    # under way the kernel lets nobody write to the same file, which it does on a real disk.
+    # The underlying page cache survives any SIGKILL, so a real sync is not needed. Also, during a
+    # FUSE sync the kernel blocks writes to the same file, which it allows on a real disk.
 
     def __init__(self, folder: Path, spared: str) -> None:
         self._files = Files(folder, spared)
@@ -54,21 +54,21 @@ class Disk:
         self._slowed = self._stuck = 0  # syncs
 
     def serve(self, commands: int, answers: int) -> None:
-        """Answer the kernel, and whoever says what is to become of it, until that ends."""
+        """Serve FUSE requests and control commands until a "cut" or the end of the commands."""
         buffer = bytearray(fuse.TRANSFER_MAX + fuse.BLOCK)
-        waiting = select.poll()
-        waiting.register(self._device, select.POLLIN)
-        waiting.register(commands, select.POLLIN)
+        poller = select.poll()
+        poller.register(self._device, select.POLLIN)
+        poller.register(commands, select.POLLIN)
         write_back_s = time.monotonic() + WRITE_BACK_S
         while True:
-            ready = {descriptor for descriptor, _ in waiting.poll(1000 * self._patience_s())}
+            ready = {descriptor for descriptor, _ in poller.poll(1000 * self._patience_s())}
             if not ready:
                 self._let_go()
             if self._device in ready:
                 self._take(buffer)
             if commands in ready:
-                told = os.read(commands, fuse.BLOCK).decode().split()
-                if not self._obey(told, answers):
+                command = os.read(commands, fuse.BLOCK).decode().split()
+                if not self._obey(command, answers):
                     return
             if self._late:
                 self._end_syncs()
@@ -77,37 +77,37 @@ class Disk:
                 write_back_s = time.monotonic() + WRITE_BACK_S
 
     def _patience_s(self) -> float:
-        """Return how long it may wait for something to do."""
+        """Return the timeout for the next poll, in seconds."""
         if not self._late:
             return WRITE_BACK_S
         if self._stalled:
             return LOOK_S
         return max(0.0, min(LOOK_S, self._late[0].due_s - time.monotonic()))
 
-    # The kernel.
+    # FUSE requests.
 
     def _take(self, buffer: bytearray) -> None:
-        """Take a request and answer it, unless that is for later."""
+        """Read one request and answer it, unless it is a delayed sync or needs no reply."""
         try:
             size = os.readv(self._device, (buffer,))
         except OSError as error:
-            if error.errno in (errno.ENOENT, errno.EAGAIN):  # who had asked was killed
+            if error.errno in (errno.ENOENT, errno.EAGAIN):  # the requester was killed
                 return
             raise
-        _, what, request, number, _, _, pid, _, _ = fuse.REQUEST.unpack_from(buffer)
-        asked = memoryview(buffer)[fuse.REQUEST.size : size]
-        if what == Ask.INIT:
-            self._answer(request, 0, fuse.init(asked))
-        elif what in (Ask.FSYNC, Ask.FSYNCDIR):
+        _, opcode, request, number, _, _, pid, _, _ = fuse.REQUEST.unpack_from(buffer)
+        payload = memoryview(buffer)[fuse.REQUEST.size : size]
+        if opcode == Ask.INIT:
+            self._answer(request, 0, fuse.init(payload))
+        elif opcode in (Ask.FSYNC, Ask.FSYNCDIR):
             self._sync(Sync(time.monotonic() + self._slow_s, request, number, pid))
-        elif what == Ask.FORGET:
-            self._files.forget(number, fuse.NUMBER.unpack_from(asked)[0])
-        elif what == Ask.BATCH_FORGET:
-            for each, times in fuse.FORGOTTEN.iter_unpack(asked[fuse.NUMBER.size :]):
-                self._files.forget(each, times)
-        elif what != Ask.INTERRUPT:
+        elif opcode == Ask.FORGET:
+            self._files.forget(number, fuse.NUMBER.unpack_from(payload)[0])
+        elif opcode == Ask.BATCH_FORGET:
+            for node, lookups in fuse.FORGOTTEN.iter_unpack(payload[fuse.NUMBER.size :]):
+                self._files.forget(node, lookups)
+        elif opcode != Ask.INTERRUPT:
             try:
-                answer = self._files.answer(what, number, asked)
+                answer = self._files.answer(opcode, number, payload)
             except OSError as error:
                 self._answer(request, error.errno or errno.EIO)
             else:
@@ -115,7 +115,7 @@ class Disk:
 
     def _answer(self, request: int, error: int, answer: bytes = b"") -> None:
         head = fuse.ANSWER.pack(fuse.ANSWER.size + len(answer), -error, request)
-        with contextlib.suppress(FileNotFoundError):  # nobody waits for it any more
+        with contextlib.suppress(FileNotFoundError):  # the requester has stopped waiting
             os.writev(self._device, (head, answer))
 
     def _sync(self, sync: Sync) -> None:
@@ -131,44 +131,44 @@ class Disk:
         self._answer(sync.request, 0)
 
     def _end_syncs(self) -> None:
-        """End those that are due."""
+        """Complete the syncs that are due."""
         while self._late and not self._stalled and self._late[0].due_s <= time.monotonic():
             self._end(heapq.heappop(self._late))
 
     def _let_go(self) -> None:
-        """Answer those who were killed: until then a process stays."""
-        for each in [each for each in self._late if _is_killed(each.pid)]:
-            self._answer(each.request, errno.EINTR)
-            self._late.remove(each)
+        """Answer the pending syncs of killed processes, which cannot exit until then."""
+        for sync in [pending for pending in self._late if _is_killed(pending.pid)]:
+            self._answer(sync.request, errno.EINTR)
+            self._late.remove(sync)
         heapq.heapify(self._late)
 
-    # Whoever says what is to become of it.
+    # Control commands.
 
     def _obey(self, words: list[str], answers: int) -> bool:
-        """Do as told, and say so; return whether it goes on."""
+        """Execute a command and send its reply; return whether to keep serving."""
         match words:
             case ["settle"]:
                 self._files.settle()
-                said = {}
+                reply = {}
             case ["set", slow_ns, stalled, full]:
                 self._slow_s, self._stalled = int(slow_ns) / 1e9, stalled == "1"
                 self._files.full = full == "1"
                 counts = self._slowed, self._stuck, self._files.refused
-                said = dict(zip(("slowed", "stalled", "refused"), counts, strict=True))
+                reply = dict(zip(("slowed", "stalled", "refused"), counts, strict=True))
             case ["cut", torn]:
-                said = self._files.take_back(Random() if torn == "1" else None)
+                reply = self._files.take_back(Random() if torn == "1" else None)
             case _:
-                said = {}
-        goes_on = words[:1] in (["settle"], ["set"])
-        if not goes_on:
+                reply = {}
+        keep_serving = words[:1] in (["settle"], ["set"])
+        if not keep_serving:
             self._files.close()
             fuse.unmount(self._folder, self._device)
-        os.write(answers, json.dumps(said).encode() + b"\n")
-        return goes_on
+        os.write(answers, json.dumps(reply).encode() + b"\n")
+        return keep_serving
 
 
 def _is_killed(pid: int) -> bool:
-    """Return whether a thread is to end as soon as it can."""
+    """Return whether a thread has SIGKILL pending or is already gone."""
     try:
         lines = Path(f"/proc/{pid}/status").read_text().splitlines()
     except FileNotFoundError:
@@ -177,9 +177,10 @@ def _is_killed(pid: int) -> bool:
 
 
 def main(folder: str, spared: str) -> None:
-    """Lie over a folder, and say so."""
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (most, most))  # each file that is known is open
+    """Mount the disk over ``folder``, report that it is ready, and serve."""
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    # Every file that the kernel knows stays open.
+    resource.setrlimit(resource.RLIMIT_NOFILE, (hard_limit, hard_limit))
     disk = Disk(Path(folder), spared)
     os.write(sys.stdout.fileno(), b"{}\n")
     disk.serve(sys.stdin.fileno(), sys.stdout.fileno())

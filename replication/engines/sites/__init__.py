@@ -1,7 +1,7 @@
-"""A file for ``attach:`` from what describes a cluster already.
+"""Generates a site file for ``attach:`` from an existing description of a cluster.
 
-That is a Compose file, the pods of Kubernetes or a list of SSH hosts. Each is a module here that
-finds the members, and the commands that strike them.
+The input is a Compose file, a list of Kubernetes pods or a list of SSH hosts. Each has a module
+here that finds the members and the commands that inject faults into them.
 """
 
 import json
@@ -25,26 +25,26 @@ EXPECTED = (
 
 
 class Texts(yaml.SafeLoader):
-    """Reads YAML with every plain value as a text: 5432, no and 22:22 are what they look like."""
+    """A YAML loader that keeps plain scalars such as 5432, no and 22:22 as strings."""
 
     yaml_implicit_resolvers = {  # noqa: RUF012
-        first: [each for each in found if each[0].endswith((":merge", ":null"))]
-        for first, found in yaml.SafeLoader.yaml_implicit_resolvers.items()
+        first: [resolver for resolver in resolvers if resolver[0].endswith((":merge", ":null"))]
+        for first, resolvers in yaml.SafeLoader.yaml_implicit_resolvers.items()
     }
 
 
 def describe(file: Path, engine: str | None) -> str:
-    """Return the text of a file for ``attach:``; ``engine`` is the database, if several are there.
+    """Return the text of a site file; ``engine`` selects the database if there are several.
 
-    Raises ConfigError with the reason if there is no cluster in ``file``.
+    Raises ConfigError with the reason if ``file`` describes no cluster.
     """
     name = "standard input" if file == STDIN else file.name
     text = read_text(Path("/dev/stdin") if file == STDIN else file)
     try:
-        found = _found(text, None if file == STDIN else file, engine)
+        cluster = _found(text, None if file == STDIN else file, engine)
     except ConfigError as error:
-        raise ConfigError([f"{name}: {each}" for each in error.problems]) from None
-    return to_toml(dict(_tables(found)), "\n".join(_comment(found, name)))
+        raise ConfigError([f"{name}: {problem}" for problem in error.problems]) from None
+    return to_toml(dict(_tables(cluster)), "\n".join(_comment(cluster, name)))
 
 
 def _found(text: str, file: Path | None, engine: str | None) -> Cluster:
@@ -78,20 +78,23 @@ def _comment(found: Cluster, name: str) -> Iterator[str]:
     yield f"{found.known.title} with {len(found.members)} nodes, from {name}."
     yield from found.remarks
     variable = found.known.login(found.members[0].environment).get("password_from")
-    if variable and not any(variable in each for each in found.remarks):
+    if variable and not any(variable in remark for remark in found.remarks):
         yield f"First: export {variable}=..."
 
 
 def _tables(found: Cluster) -> Iterator[tuple[str, Any]]:
-    nodes = {f"n{number}": each for number, each in enumerate(found.members, 1)}
+    nodes = {f"n{number}": member for number, member in enumerate(found.members, 1)}
     yield "engine", found.known.engine
     yield "prefix", "replication/"
     yield from found.known.login(found.members[0].environment).items()
-    yield "nodes", {node: each.address for node, each in nodes.items()}
+    yield "nodes", {node: member.address for node, member in nodes.items()}
     yield from found.known.more.items()
-    words = list(found.members[0].names)
+    placeholders = list(found.members[0].names)
     yield (
         "names",
-        {word: {node: each.names[word] for node, each in nodes.items()} for word in words},
+        {
+            placeholder: {node: member.names[placeholder] for node, member in nodes.items()}
+            for placeholder in placeholders
+        },
     )
     yield "faults", found.faults

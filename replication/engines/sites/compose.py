@@ -1,6 +1,6 @@
 """A cluster in containers, from a Compose file (https://github.com/compose-spec/compose-spec).
 
-Its nodes are reached at the ports that they publish, and cut off by taking them from the networks
+Nodes are reached at their published ports, and partitioned by disconnecting them from the networks
 that they share.
 """
 
@@ -15,7 +15,7 @@ from replication.engines.sites.members import NAME, Cluster, Member, choose
 from replication.errors import ConfigError
 from replication.plan.files import read_text
 
-# $NAME, ${NAME}, or ${NAME:-what stands for it}, which may have one more inside; $$ is a $.
+# $NAME, ${NAME} or ${NAME:-default}, where the default may contain one more; $$ is a literal $.
 VARIABLE = re.compile(
     r"\$(?:(?P<dollar>\$)|(?P<bare>[A-Za-z_]\w*)"
     r"|\{(?P<name>[A-Za-z_]\w*)(?:(?P<how>:?[-?+])(?P<other>(?:[^{}]|\{[^{}]*\})*))?\})"
@@ -25,7 +25,7 @@ PORTS = re.compile(
     r"(?:(?:(?P<place>\[[^]]*\]|[^:]+):)?(?P<outer>\d+(?:-\d+)?)?:)?"
     r"(?P<inner>\d+(?:-\d+)?)(?:/(?P<protocol>\w+))?"
 )
-ANYWHERE = (None, "", "0.0.0.0", "::", "[::]")  # where a port is published that is so everywhere
+ANYWHERE = (None, "", "0.0.0.0", "::", "[::]")  # host addresses that mean all interfaces
 HERE = "127.0.0.1"
 
 
@@ -50,8 +50,8 @@ def cluster(document: Mapping[str, Any], file: Path | None, engine: str | None) 
     return Cluster(known, members, project.faults(links))
 
 
-# A network that nodes share, and what it takes to join it again: a word, and for whom it is what.
-# Without a word, it is the name of the service.
+# A network that the nodes share: its name, a placeholder for the options that reconnect a service,
+# and those options by service. The placeholder is "" if each service only needs its name as alias.
 Link = tuple[str, str, Mapping[str, str]]
 
 
@@ -76,43 +76,45 @@ class _Project:
         self._compose = f"docker compose {which}"
 
     def text(self, value: object) -> str:
-        """Return a value with its variables filled in, "" for none."""
+        """Return a value with its variables interpolated; "" for None."""
         return "" if value is None else VARIABLE.sub(self._fill, str(value))
 
     def _fill(self, found: re.Match[str]) -> str:
         if found["dollar"]:
             return "$"
-        value, how = self._variables.get(found["bare"] or found["name"]), found["how"] or ""
-        is_there = bool(value) if how.startswith(":") else value is not None
-        if how.endswith("+") or (how.endswith("-") and not is_there):
-            return self.text(found["other"]) if is_there == how.endswith("+") else ""
+        value, operator = self._variables.get(found["bare"] or found["name"]), found["how"] or ""
+        is_set = bool(value) if operator.startswith(":") else value is not None
+        if operator.endswith("+") or (operator.endswith("-") and not is_set):
+            return self.text(found["other"]) if is_set == operator.endswith("+") else ""
         return value or ""
 
     def images(self, name: str) -> Sequence[str]:
-        """Return the image of a service, or else all that tells what may be in it."""
-        its = self._services[name]
-        if image := self.text(its.get("image")):
+        """Return the image of a service or, without one, its name and build context as hints."""
+        service = self._services[name]
+        if image := self.text(service.get("image")):
             return [image]
-        build = its.get("build")
+        build = service.get("build")
         return [name, self.text(build.get("context") if isinstance(build, Mapping) else build)]
 
     def environment(self, name: str) -> Mapping[str, str]:
-        """Return the variables of a service, which are a table or a list."""
-        its = self._services[name]
-        given, more = its.get("environment") or {}, {}
-        if "--requirepass" in str(its.get("command")):  # Redis has no variable for it
-            more["REDIS_PASSWORD"] = ""
+        """Return the environment of a service, which Compose allows as a mapping or a list."""
+        service = self._services[name]
+        given, extra = service.get("environment") or {}, {}
+        if "--requirepass" in str(service.get("command")):  # Redis has no variable for it
+            extra["REDIS_PASSWORD"] = ""
         if isinstance(given, Mapping):
-            return {variable: self.text(value) for variable, value in given.items()} | more
-        pairs = (self.text(each).partition("=") for each in given)
-        return {variable: value for variable, _, value in pairs} | more
+            return {variable: self.text(value) for variable, value in given.items()} | extra
+        pairs = (self.text(entry).partition("=") for entry in given)
+        return {variable: value for variable, _, value in pairs} | extra
 
     def reached(self, name: str, port: int) -> str:
-        """Return where clients on this machine reach the port of a service."""
+        """Return the address at which clients on this machine reach a service's port."""
         given = self._services[name].get("ports") or ()
-        found = {at: place for each in given for at, place in self._published(each, name)}
-        if port in found or len(found) == 1:
-            return found.get(port) or next(iter(found.values()))
+        published = {
+            inner: endpoint for entry in given for inner, endpoint in self._published(entry, name)
+        }
+        if port in published or len(published) == 1:
+            return published.get(port) or next(iter(published.values()))
         for joined in self._joined(name).values():
             if address := self.text(joined.get("ipv4_address")):
                 return address
@@ -124,25 +126,28 @@ class _Project:
         )
 
     def _published(self, given: object, name: str) -> Iterator[tuple[int, str]]:
-        """Yield the ports inside and where they are outside, but for those that change."""
+        """Yield (container port, host address:port), skipping dynamically assigned ports."""
         if isinstance(given, Mapping):
-            place, outer, inner, protocol = (
+            host_ip, outer, inner, protocol = (
                 self.text(given.get(key)) for key in ("host_ip", "published", "target", "protocol")
             )
         else:
             match = PORTS.fullmatch(self.text(given))
             if match is None:
                 raise ConfigError([f'services.{name}: "{given}" is no port, expected "5433:5432"'])
-            place, outer, inner, protocol = match.group("place", "outer", "inner", "protocol")
+            host_ip, outer, inner, protocol = match.group("place", "outer", "inner", "protocol")
         outside, inside = _range(outer), _range(inner)
         if len(outside) == len(inside) and (protocol or "tcp") == "tcp":
-            address = HERE if place in ANYWHERE else place
+            address = HERE if host_ip in ANYWHERE else host_ip
             if ":" in address and not address.startswith("["):
                 address = f"[{address}]"
-            yield from ((to, f"{address}:{at}") for at, to in zip(outside, inside, strict=True))
+            yield from (
+                (container_port, f"{address}:{host_port}")
+                for host_port, container_port in zip(outside, inside, strict=True)
+            )
 
     def _joined(self, name: str) -> Mapping[str, Mapping[str, Any]]:
-        """Return the networks of a service, and how it has joined each."""
+        """Return the networks of a service, with its options for each."""
         given = self._services[name].get("networks") or ["default"]
         if isinstance(given, list):
             return {str(network): {} for network in given}
@@ -152,30 +157,32 @@ class _Project:
         """Yield the networks that all these services share."""
         joined = {name: self._joined(name) for name in names}
         for network in joined[names[0]]:
-            if not all(network in each for each in joined.values()):
+            if not all(network in networks for networks in joined.values()):
                 continue
             joins = {name: self._options(name, joined[name][network]) for name in names}
-            alone = all(options == f"--alias {name}" for name, options in joins.items())
-            yield self._called(network), "" if alone else f"join_{network}", joins
+            alias_only = all(options == f"--alias {name}" for name, options in joins.items())
+            yield self._called(network), "" if alias_only else f"join_{network}", joins
 
     def _options(self, name: str, how: Mapping[str, Any]) -> str:
-        """Return what ``docker network connect`` has to be told, for all to be as it was."""
-        options = [("--alias", each) for each in (name, *(how.get("aliases") or ()))]
+        """Return the ``docker network connect`` options that restore a service's connection."""
+        options = [("--alias", alias) for alias in (name, *(how.get("aliases") or ()))]
         options += [("--ip", how.get("ipv4_address")), ("--ip6", how.get("ipv6_address"))]
-        return " ".join(f"{each} {shlex.quote(self.text(to))}" for each, to in options if to)
+        return " ".join(
+            f"{flag} {shlex.quote(self.text(value))}" for flag, value in options if value
+        )
 
     def _called(self, network: str) -> str:
-        """Return what Docker calls a network."""
-        its = self._networks.get(network, {})
-        external = its.get("external")
-        name = external.get("name") if isinstance(external, Mapping) else its.get("name")
+        """Return Docker's name for a network."""
+        definition = self._networks.get(network, {})
+        external = definition.get("external")
+        name = external.get("name") if isinstance(external, Mapping) else definition.get("name")
         called = self.text(name) or (network if external else f"{self._name}_{network}")
         if not NAME.fullmatch(called):
             raise ConfigError([f'networks.{network}: "{called}" is no name of a network'])
         return called
 
     def faults(self, links: Sequence[Link]) -> dict[str, str]:
-        """Return the commands that strike a service."""
+        """Return the commands that inject faults into a service and undo them."""
         commands = {
             name: f"{self._compose} {verb} {{service}}"
             for name, verb in (
@@ -200,25 +207,25 @@ class _Project:
 
 
 def _tables(document: Mapping[str, Any], key: str) -> Mapping[str, Mapping[str, Any]]:
-    """Return a table of tables; one that is empty may have been left out."""
-    found = document.get(key) or {}
-    if isinstance(found, Mapping):
+    """Return the mapping of mappings under ``key``, treating omitted or null ones as empty."""
+    section = document.get(key) or {}
+    if isinstance(section, Mapping):
         tables: dict[str, Any] = {
-            str(name): {} if each is None else each for name, each in found.items()
+            str(name): {} if table is None else table for name, table in section.items()
         }
-        if all(isinstance(each, Mapping) for each in tables.values()):
+        if all(isinstance(table, Mapping) for table in tables.values()):
             return tables
     raise ConfigError([f"{key}: expected a table with a table for each"])
 
 
 def _range(ports: str | None) -> range:
-    """Return the ports of "5432" or "5432-5434", none of ""."""
+    """Return the ports in "5432" or "5432-5434"; an empty string gives an empty range."""
     first, _, last = (ports or "").partition("-")
     return range(int(first), int(last or first) + 1) if first.isdecimal() else range(0)
 
 
 def _dotenv(file: Path) -> dict[str, str]:
-    """Return the variables that Compose finds beside its file."""
+    """Return the variables in a Compose ``.env`` file, if it exists."""
     lines = read_text(file).splitlines() if file.is_file() else []
     pairs = (line.removeprefix("export ").partition("=") for line in lines)
     return {

@@ -1,4 +1,4 @@
-"""A cluster on machines that SSH reaches: one host a line, as one types it behind ``ssh``."""
+"""A cluster on SSH hosts, from a list with one ``ssh`` destination per line."""
 
 import re
 from collections.abc import Sequence
@@ -8,28 +8,28 @@ from replication.engines.sites.members import Cluster, Known, Member, known_as
 from replication.errors import ConfigError
 
 HOST = re.compile(r"(ssh://)?([\w.-]+@)?(?P<host>\w[\w.-]*|\[[\da-fA-F:]+\])(?(1)(:\d+)?)")
-TABLE = "inet replication"  # of nftables, for as long as a node is cut off
+TABLE = "inet replication"  # nftables table that exists while a node is partitioned
 
 
 def listed(text: str) -> Sequence[str]:
-    """Return the hosts in a text, none if it is something else. Behind a # is a comment."""
+    """Return the hosts in ``text``, or [] if it is not a host list. A # starts a comment."""
     lines = [line.partition("#")[0].strip() for line in text.splitlines()]
-    found = [line for line in lines if line]
-    return found if all(map(HOST.fullmatch, found)) else []
+    hosts = [line for line in lines if line]
+    return hosts if all(map(HOST.fullmatch, hosts)) else []
 
 
 def cluster(found: Sequence[str], engine: str | None) -> Cluster:
     """Return the cluster on these hosts. Raises ConfigError."""
     if engine is None:
         raise ConfigError(["which database runs on these hosts? Say --engine etcd, for instance"])
-    if twice := [each for each in dict.fromkeys(found) if found.count(each) > 1]:
-        raise ConfigError([f"{', '.join(twice)} is listed twice"])
+    if duplicates := [host for host in dict.fromkeys(found) if found.count(host) > 1]:
+        raise ConfigError([f"{', '.join(duplicates)} is listed twice"])
     known = known_as(engine)
     members = []
-    for each in found:
-        match = HOST.fullmatch(each)
+    for host in found:
+        match = HOST.fullmatch(host)
         assert match is not None, "listed has seen to that"
-        members.append(Member(match["host"], {"host": each}))
+        members.append(Member(match["host"], {"host": host}))
     remarks = [f"The unit of systemd may have another name: systemctl list-units '{known.unit}*'"]
     return Cluster(known, members, _faults(known, members), remarks)
 
@@ -38,7 +38,7 @@ def _faults(known: Known, members: Sequence[Member]) -> dict[str, str]:
     units = known.unit
     if known.engine == "postgresql":  # Debian's unit of that name has no process itself
         units += " 'postgresql@*'"
-    ip = "ip6" if any(":" in each.address for each in members) else "ip"
+    ip = "ip6" if any(":" in member.address for member in members) else "ip"
     chains = " ".join(
         f"chain {hook} {{ type filter hook {hook} priority 0; {ip} {end} {{ {PEERS} }} drop; }};"
         for hook, end in (("input", "saddr"), ("output", "daddr"))

@@ -1,6 +1,6 @@
 """A cluster in Kubernetes, from the output of ``kubectl get pods -o json``.
 
-A pod that is deleted comes back by itself, under the same name if a StatefulSet has made it:
+A deleted pod is recreated automatically, under the same name if it belongs to a StatefulSet:
 https://kubernetes.io/docs/concepts/workloads/controllers/statefulset/#stable-network-id
 """
 
@@ -10,8 +10,8 @@ from typing import Any
 from replication.engines.sites.members import NAME, Cluster, Known, Member, choose
 from replication.errors import ConfigError
 
-NAMELESS = ("ReplicaSet", "Job", "DaemonSet")  # they give each new pod another name
-READY_S = 50  # less than a command may take
+NAMELESS = ("ReplicaSet", "Job", "DaemonSet")  # controllers that give each new pod a new name
+READY_S = 50  # shorter than the timeout for site commands
 
 
 def cluster(document: Mapping[str, Any], engine: str | None) -> Cluster:
@@ -20,14 +20,19 @@ def cluster(document: Mapping[str, Any], engine: str | None) -> Cluster:
     if kind not in ("List", "PodList", "Pod"):
         raise ConfigError([f"it is a {kind}, expected the output of `kubectl get pods -o json`"])
     try:
-        pods = {each["metadata"]["name"]: each for each in document.get("items", [document])}
-        boxes = {name: each["spec"]["containers"] for name, each in pods.items()}
-        images = {name: [box["image"] for box in its] for name, its in boxes.items()}
+        pods = {pod["metadata"]["name"]: pod for pod in document.get("items", [document])}
+        containers = {name: pod["spec"]["containers"] for name, pod in pods.items()}
+        images = {
+            name: [container["image"] for container in pod_containers]
+            for name, pod_containers in containers.items()
+        }
         known, names = choose(images, engine, "pod")
         members = []
         for name in names:
-            box = next(each for each in boxes[name] if known.runs(each["image"]))
-            variables = {each["name"]: each for each in box.get("env", [])}
+            container = next(
+                container for container in containers[name] if known.runs(container["image"])
+            )
+            variables = {variable["name"]: variable for variable in container.get("env", [])}
             members.append(_member(pods[name], variables))
         remarks = list(_password(variables, known, _namespace(pods[names[0]])))
         faults = _faults([pods[name] for name in names])
@@ -45,26 +50,26 @@ def _namespace(pod: Mapping[str, Any]) -> str:
 def _member(pod: Mapping[str, Any], variables: Mapping[str, Any]) -> Member:
     name, spec = pod["metadata"]["name"], pod["spec"]
     if spec.get("subdomain"):
-        place = f"{spec.get('hostname', name)}.{spec['subdomain']}.{_namespace(pod)}.svc"
-    elif not (place := pod.get("status", {}).get("podIP", "")):
+        address = f"{spec.get('hostname', name)}.{spec['subdomain']}.{_namespace(pod)}.svc"
+    elif not (address := pod.get("status", {}).get("podIP", "")):
         raise ConfigError([f"{name} has no address: is it running?"])
-    environment = {each: str(variables[each].get("value", "")) for each in variables}
-    return Member(place, {"pod": name}, environment)
+    environment = {variable: str(variables[variable].get("value", "")) for variable in variables}
+    return Member(address, {"pod": name}, environment)
 
 
 def _faults(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
-    """Return the commands for pods that come back under their names, none for others."""
-    spaces = {_namespace(each) for each in pods}
-    if len(spaces) > 1:
-        raise ConfigError([f"the pods are in several namespaces: {', '.join(sorted(spaces))}"])
-    for each in pods:
-        owners = [owner["kind"] for owner in each["metadata"].get("ownerReferences", [])]
+    """Return the fault commands, or none if a deleted pod would not return under its name."""
+    namespaces = {_namespace(pod) for pod in pods}
+    if len(namespaces) > 1:
+        raise ConfigError([f"the pods are in several namespaces: {', '.join(sorted(namespaces))}"])
+    for pod in pods:
+        owners = [owner["kind"] for owner in pod["metadata"].get("ownerReferences", [])]
         if not owners or owners[0] in NAMELESS:
             return {}
-    space = spaces.pop()
-    if not NAME.fullmatch(space):
-        raise ConfigError([f"{space!r} is no name of a namespace"])
-    kubectl = f"kubectl --namespace {space}"
+    namespace = namespaces.pop()
+    if not NAME.fullmatch(namespace):
+        raise ConfigError([f"{namespace!r} is no name of a namespace"])
+    kubectl = f"kubectl --namespace {namespace}"
     return {
         "kill": f"{kubectl} delete pod {{pod}} --now",
         "stop": f"{kubectl} delete pod {{pod}}",
@@ -73,7 +78,7 @@ def _faults(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
 
 
 def _password(variables: Mapping[str, Any], known: Known, namespace: str) -> Iterator[str]:
-    """Yield how to get the password, if Kubernetes keeps it."""
+    """Yield the command that exports the password, if it is in a Kubernetes Secret."""
     name = known.login(dict.fromkeys(variables, "")).get("password_from", "")
     secret = variables.get(name, {}).get("valueFrom", {}).get("secretKeyRef")
     if secret:

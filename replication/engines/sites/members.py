@@ -1,4 +1,4 @@
-"""The members of a cluster that runs already, and the databases that images are known by."""
+"""The members of an attached cluster, and recognition of databases by container image."""
 
 import re
 from collections.abc import Iterable, Mapping, Sequence
@@ -7,13 +7,13 @@ from typing import Any
 
 from replication.errors import ConfigError
 
-NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")  # what is safe in a shell command
+NAME = re.compile(r"[A-Za-z0-9][A-Za-z0-9._-]*")  # names that are safe in a shell command
 LISTED = "etcd, postgresql or redis"
 
 
 @dataclass(frozen=True, slots=True)
 class Known:
-    """A database as people run it in containers, and the variables that its images take."""
+    """A supported database: its image names and the environment variables that its images use."""
 
     engine: str
     title: str
@@ -21,28 +21,28 @@ class Known:
     unit: str  # of systemd
     image: re.Pattern[str]
     user: tuple[str, ...] = ()
-    user_without: str = ""  # who it is where none of them is set
-    user_with_password: str = ""  # the same, if there is a password
+    user_without: str = ""  # default user if no user variable is set and there is no password
+    user_with_password: str = ""  # default user if there is a password
     password: tuple[str, ...] = ()
     database: tuple[str, ...] = ()
-    more: Mapping[str, Any] = field(default_factory=dict)  # for the file
+    more: Mapping[str, Any] = field(default_factory=dict)  # extra keys for the site file
 
     def runs(self, image: str) -> bool:
-        """Return whether it is in ``image``, such as "quay.io/coreos/etcd:v3.5@sha256:..."."""
+        """Return whether ``image`` ("quay.io/coreos/etcd:v3.5@sha256:...") is this database."""
         name = image.partition("@")[0].rpartition("/")[2].partition(":")[0]
         return self.image.search(name.lower()) is not None
 
     def login(self, environment: Mapping[str, str]) -> dict[str, str]:
-        """Return who may log in, in the words of the file."""
-        given = {each.removesuffix("_FILE") for each in environment}
-        password = next((each for each in self.password if each in given), "")
-        otherwise = self.user_with_password if password else self.user_without
-        found = {
-            "user": _first(environment, self.user) or otherwise,
+        """Return the site file's login keys, derived from a container's environment."""
+        given = {variable.removesuffix("_FILE") for variable in environment}
+        password = next((variable for variable in self.password if variable in given), "")
+        default_user = self.user_with_password if password else self.user_without
+        keys = {
+            "user": _first(environment, self.user) or default_user,
             "password_from": password,
             "database": _first(environment, self.database),
         }
-        return {key: value for key, value in found.items() if value}
+        return {key: value for key, value in keys.items() if value}
 
 
 KNOWN = (
@@ -74,27 +74,27 @@ KNOWN = (
         unit="redis",
         image=re.compile(r"(redis|valkey)(?!.*(sentinel|cluster|exporter|commander|insight))"),
         password=("REDIS_PASSWORD", "VALKEY_PASSWORD"),
-        more={"sentinels": {}},  # they know the nodes by addresses of their own network
+        more={"sentinels": {}},  # Sentinels report container-network addresses
     ),
 )
 
 
 def _first(environment: Mapping[str, str], variables: Iterable[str]) -> str:
-    return next((environment[each] for each in variables if environment.get(each)), "")
+    return next((environment[variable] for variable in variables if environment.get(variable)), "")
 
 
 @dataclass(frozen=True, slots=True)
 class Member:
-    """One node: where clients reach it, and what commands call it."""
+    """One node: its client address, and its values for command placeholders."""
 
-    address: str  # with its port, if it is not the usual one
+    address: str  # with the port, if it is not the default
     names: Mapping[str, str]
     environment: Mapping[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
 class Cluster:
-    """What a file says of one database."""
+    """A database cluster found in an input file, with its fault commands."""
 
     known: Known
     members: Sequence[Member]
@@ -104,36 +104,43 @@ class Cluster:
 
 def known_as(engine: str) -> Known:
     """Return a database by the name of its engine."""
-    for each in KNOWN:
-        if each.engine == engine.lower():
-            return each
+    for known in KNOWN:
+        if known.engine == engine.lower():
+            return known
     raise ConfigError([f'"{engine}" can\'t be described this way, expected {LISTED}'])
 
 
 def choose(
     images: Mapping[str, Sequence[str]], engine: str | None, kind: str
 ) -> tuple[Known, Sequence[str]]:
-    """Return the database of a cluster, and who runs it, by the images of all there are.
+    """Return the database and the services or pods that run it, judging by their images.
 
-    ``kind`` is what they are called: "service". Raises ConfigError unless there is exactly one.
+    ``kind`` is their noun for messages, such as "service". Raises ConfigError unless exactly one
+    database has several members.
     """
     wanted = KNOWN if engine is None else [known_as(engine)]
-    found = {
-        each.engine: [name for name, its in images.items() if any(map(each.runs, its))]
-        for each in wanted
+    members_by_engine = {
+        known.engine: [
+            name for name, member_images in images.items() if any(map(known.runs, member_images))
+        ]
+        for known in wanted
     }
-    several = {name: members for name, members in found.items() if len(members) > 1}
+    several = {name: members for name, members in members_by_engine.items() if len(members) > 1}
     if len(several) > 1:
-        words = " and ".join(f"{name} ({', '.join(several[name])})" for name in several)
-        raise ConfigError([f"there is {words}; choose with --engine {next(iter(several))}"])
+        listing = " and ".join(f"{name} ({', '.join(several[name])})" for name in several)
+        raise ConfigError([f"there is {listing}; choose with --engine {next(iter(several))}"])
     if not several:
-        alone = [f"{members[0]} alone runs {name}" for name, members in found.items() if members]
-        wanted_words = engine or LISTED
+        alone = [
+            f"{members[0]} alone runs {name}"
+            for name, members in members_by_engine.items()
+            if members
+        ]
+        wanted_text = engine or LISTED
         raise ConfigError(
-            ["; ".join(alone) or f"no {kind} runs {wanted_words}, by the name of its image"]
+            ["; ".join(alone) or f"no {kind} runs {wanted_text}, by the name of its image"]
         )
     (name, members), *_ = several.items()
-    for each in members:
-        if not NAME.fullmatch(each):
-            raise ConfigError([f"{each!r} is no name of a {kind}"])
+    for member in members:
+        if not NAME.fullmatch(member):
+            raise ConfigError([f"{member!r} is no name of a {kind}"])
     return known_as(name), members

@@ -1,72 +1,72 @@
-"""Real databases under the same plans as our own clusters.
+"""Adapters that run real databases under the same scenarios as the built-in clusters.
 
-    engine        the seam: what one database says of itself
-    template      a whole one to begin with, which ``replication new --database`` copies
-    databases     ``Databases``, a ``replication.system.System`` made of an engine
-    commands      programs that are run to their end
-    processes     the programs of a node: started, paused, killed, each with evidence
-    network       a machine for each node without root, and what befalls the cables between them
-    proxy         links that can be cut where a machine refuses namespaces
-    disk          a file system that can lose what was not synced
-    power         such disks, one a node
-    work          requests of the storage API as texts under keys
-    transaction   what is asked of several keys at once
-    open_transactions   those that stay open from the reads of a client to its writes
-    packages      where the programs are, and how to get them
-    java          the same for Java, which has to be of the right version
-    requirements  what is looked at before a run begins
-    room          the process that a run with databases has to itself
+    engine        ``Engine``, the interface that each database adapter implements
+    template      a complete example adapter, which ``replication new --database`` copies
+    databases     ``Databases``, a ``replication.system.System`` built on an engine
+    commands      runs a subprocess to completion
+    processes     starts, pauses and kills the processes of a node, with evidence of each action
+    network       a network namespace per node, without root, and network fault injection
+    proxy         partitions through a TCP proxy, where namespaces are unavailable
+    disk          a FUSE file system that can lose unsynced writes
+    power         manages one such disk per node
+    work          translates storage API requests into reads and writes of strings
+    transaction   multi-key transactions and isolation levels
+    open_transactions   transactions that stay open from a client's reads to its writes
+    packages      finds and downloads database programs
+    java          finds a suitable Java version and writes its trust store
+    requirements  checks the prerequisites before a run
+    room          the subprocess in which a run with real databases executes
 
-For programs that use a database by themselves (``replication.testing``, ``replication up``):
+For applications that use a database directly (``replication.testing``, ``replication up``):
 
-    streets       the addresses and ports of each cluster
-    doors         sockets that listen outside, and lead to the nodes
-    story         what happened to a cluster, and what the program did then
-    exposed       a database with its doors, and all that can be done to it
-    keeper        the process that has it
-    orders        what a keeper is told
-    kept          starts a keeper, and speaks with it
-    by_hand       the same for ``up``, ``status``, ``kv`` and ``fault``
+    streets       allocates addresses and ports to each cluster
+    doors         TCP proxy between applications and nodes
+    story         timeline of the faults and of the application's reaction
+    exposed       a cluster with its client proxy and its fault commands
+    keeper        the cluster daemon, which owns that cluster
+    orders        startup arguments and control messages of the daemon
+    kept          the daemon's client: starts, controls and stops it
+    by_hand       uses that client for ``up``, ``status``, ``kv`` and ``fault``
 
-For clusters that run already (``--leader attach:shop.toml``):
+For attached clusters, which are already running (``--leader attach:shop.toml``):
 
-    site          the file that describes one
-    sites         writes such a file, from what describes the cluster already
-    attach        what may be done to it
-    cuts          partitions by the commands of others
-    guest         how we behave there
+    site          the site file, which describes such a cluster
+    sites         generates a site file from Compose, Kubernetes or a list of SSH hosts
+    attach        injects faults with the site file's commands
+    cuts          translates network partitions into those commands
+    guest         runs a scenario there and cleans up afterwards
 
-How to add a database, in one file such as ``leader/etcd.py``:
+To add a database, write one file such as ``leader/etcd.py``:
 
-1. ``leader/NAME.py`` or ``leaderless/NAME.py`` has a subclass of ``engine.Engine``. Its ``package``
-   names the programs, the Debian packages and Python drivers that it needs, the memory of a node
-   and the time until three of them serve.
-2. ``commands(host)`` returns the programs that make a node. They stay in the foreground, run in the
-   folder of the node (``host.folder``) and may use any port of ``host.binds``, where clients reach
-   them. The other nodes reach them at ``host.address``. ``prepare(host)`` writes files, and runs
-   what has to run before (``await host.run("initdb", ...)``); it is called before every start, so
-   look what is there. What is to be done once all nodes answer belongs into ``form``. Before a
-   program that refuses to be root stands ``not_root()``.
-   ``ports`` names those at which nodes reach one another. Then they also run side by side on one
-   machine, with a proxy between them.
-3. ``connect(host)`` opens a connection and asks something; it is called again and again until it
-   raises nothing, after every start of a node. ``status(host)`` says who leads. ``Connections``
-   keeps those that do one thing at a time, ``called_back`` waits for a driver with threads.
-4. ``read``, ``write`` and ``swap`` do one operation at one node, once: no retries, and no deadline
-   either, that is kept for them. Raise ``NotLeader``, ``Unreachable`` and the like only where it is
-   certain that nothing happened; let all else out as the driver raises it. If it has transactions,
-   ``transact`` does one, and the promises say so with the level that the database documents. A
-   ``swap`` is one too, unless the database has a shorter way.
-5. ``failover`` says who replaces a leader, and ``changed`` which settings decide the figures and
-   are not as the database ships them. Reports print both under each table. ``synced`` says when a
-   write is on the disk; a setting of that name changes it, and its default is the database's own.
-   With ``doors``, ``url`` and ``renew`` programs outside can use it too.
-6. A frozen dataclass has the settings, ``promises`` says what the database gives with them, and
-   ``backend`` puts all of it together. Its line in ``pyproject.toml`` is an entry point below
-   ``replication.backends``: ``NAME = "leader.NAME:backend"``; ``uv sync`` makes it known.
+1. ``leader/NAME.py`` or ``leaderless/NAME.py`` defines a subclass of ``engine.Engine``. Its
+   ``package`` lists the programs, Debian packages and Python drivers that it needs, the memory per
+   node and the startup time of a three-node cluster.
+2. ``commands(host)`` returns the command lines of a node. They stay in the foreground, run in the
+   node's folder (``host.folder``) and may use any port of ``host.binds``, where clients connect.
+   Other nodes connect to ``host.address``. ``prepare(host)`` writes files and runs setup commands
+   (``await host.run("initdb", ...)``); it is called before every start, so check what already
+   exists. Setup that needs all nodes to respond belongs in ``form``. Prefix a program that refuses
+   to run as root with ``not_root()``.
+   ``ports`` lists the ports for traffic between nodes. If it is set, the nodes can also run
+   without namespaces, with a proxy between them.
+3. ``connect(host)`` opens a connection and sends a request; after every start of a node it is
+   retried until it succeeds. ``status(host)`` reports the role and the leader. ``Connections``
+   pools connections that handle one request at a time; ``called_back`` awaits a threaded driver.
+4. ``read``, ``write`` and ``swap`` send one operation to one node, once: no retries, and no
+   timeout, which the caller enforces. Raise ``NotLeader``, ``Unreachable`` and similar errors only
+   if the operation certainly had no effect; let all other driver errors propagate. If the database
+   has transactions, ``transact`` executes one, and ``promises`` declares the documented isolation
+   level. By default ``swap`` is a transaction too; override it if the database has a shorter way.
+5. ``failover`` describes how a leader is replaced, and ``changed`` lists the non-default settings
+   that affect the results. Reports print both under each table. ``synced`` says when a write
+   reaches the disk; a setting of that name changes this, and defaults to the database's default.
+   With ``doors``, ``url`` and ``renew``, external applications can use the database too.
+6. A frozen dataclass holds the settings, ``promises`` returns the guarantees for those settings,
+   and ``backend`` combines everything. Add an entry point to the group ``replication.backends`` in
+   ``pyproject.toml``: ``NAME = "leader.NAME:backend"``; ``uv sync`` registers it.
 
-Drivers are imported in ``connect`` and not before: whoever lacks them reads stored runs all the
-same. Try it with ``replication run real-crash --side leader --leader NAME``, and look into
-``runs/latest/leader/n1/node.log`` when it does not serve. A database that shards, or has several
-leaders, names the owners of a key (``owners``) and refuses with ``NotLeader``.
+Import drivers in ``connect`` and no earlier, so that stored runs can be read without them. Try the
+adapter with ``replication run real-crash --side leader --leader NAME``, and read
+``runs/latest/leader/n1/node.log`` if it does not start. A sharded or multi-leader database returns
+the owners of a key from ``owners`` and rejects misdirected requests with ``NotLeader``.
 """

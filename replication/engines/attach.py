@@ -1,9 +1,9 @@
-"""What may be done to a cluster that already runs somewhere: ``--leader attach:shop.toml``.
+"""Fault injection into an attached cluster: ``--leader attach:shop.toml``.
 
-``replication.engines.site`` reads the file. No address outside of it is spoken to, no key outside
-its prefix is touched, and a fault without a command is refused before the run. What a command
-prints is the evidence of the fault. A node that is down, paused or cut off at the end is brought
-back.
+``replication.engines.site`` reads the site file. Only the addresses in it are contacted, only keys
+with its prefix are touched, and a fault without a command is rejected before the run. A command's
+output is the evidence of the fault. Nodes that are down, paused or partitioned at the end of the
+run are restored.
 """
 
 import asyncio
@@ -27,9 +27,9 @@ from replication.protocol import Backend, NodeId
 from replication.system import Evidence
 from replication.tasks import even_if_one_fails
 
-SAID_BYTES_MAX = 10_000  # of what a command prints
+SAID_BYTES_MAX = 10_000  # limit on the output kept from a command
 COMMAND_S = 60.0  # how long a command may take
-MEND_S, AGAIN_S = 15.0, 0.5  # how long one that fails to mend a node is repeated, and how often
+MEND_S, AGAIN_S = 15.0, 0.5  # timeout and interval for retrying a failed recovery command
 MENDED_BY: Mapping[Command, Command] = {
     "cut": "heal",
     "pause": "resume",
@@ -39,16 +39,16 @@ MENDED_BY: Mapping[Command, Command] = {
 
 
 def attached(file: str) -> Backend:
-    """Return the database that ``file`` describes. Raises ConfigError with all that is wrong."""
+    """Return the backend for the site file ``file``. Raises ConfigError with all problems."""
     site = read_site(Path(file))
     backend = load_backend(site.engine)
     if backend.engine is None:
         raise ConfigError([f"{file}: {site.engine} is no real database"])
-    if unknown := [each for each in site.used() if each not in backend.engine.accepts]:
-        words = f"{backend.engine.product or backend.title} is reached without it here"
-        raise ConfigError([f"{file}: {each}: {words}" for each in unknown])
-    there = {"site": site, "cannot": dict(_refusals(site))}
-    engine: type[Any] = type(backend.engine.__name__, (backend.engine,), there)
+    if unknown := [key for key in site.used() if key not in backend.engine.accepts]:
+        reason = f"{backend.engine.product or backend.title} is reached without it here"
+        raise ConfigError([f"{file}: {key}: {reason}" for key in unknown])
+    attributes = {"site": site, "cannot": dict(_refusals(site))}
+    engine: type[Any] = type(backend.engine.__name__, (backend.engine,), attributes)
     title = f"{engine.product or backend.title} ({Path(file).stem})"
     promises = backend.promises
     if engine.durable_with:
@@ -59,15 +59,15 @@ def attached(file: str) -> Backend:
 def _unsettled(
     ours: Callable[[Any, int], Promises], setting: str, settings: Any, members: int
 ) -> Promises:
-    """Return the promises of a cluster whose own settings nobody has told us."""
-    words = f"An acknowledged write survives a failover only with {setting}."
-    return replace(ours(settings, members), durable=False, sentence=words)
+    """Return the guarantees of a cluster whose settings are unknown: durability is not assumed."""
+    sentence = f"An acknowledged write survives a failover only with {setting}."
+    return replace(ours(settings, members), durable=False, sentence=sentence)
 
 
 def _refusals(site: Site) -> Iterator[tuple[str, str]]:
-    """Yield the faults that the site has no commands for, and why they are refused."""
+    """Yield each fault kind that the site has no commands for, with the reason."""
     for kind in FaultKind:
-        missing = [each for each in kind.form.commands if each not in site.faults]
+        missing = [command for command in kind.form.commands if command not in site.faults]
         if not kind.form.commands:
             yield kind, "no command of [faults] does it"
         elif missing:
@@ -75,10 +75,10 @@ def _refusals(site: Site) -> Iterator[tuple[str, str]]:
 
 
 class AttachedNode:
-    """A node that somebody else runs; commands of theirs are what can be done to it.
+    """A node of an attached cluster, controlled only through the site file's commands.
 
-    A command that has begun is always waited for, also when the run is interrupted: only then is it
-    known what has to be undone.
+    A command that has started is always awaited, even if the run is interrupted: only its result
+    shows what has to be undone.
     """
 
     pid = None
@@ -89,45 +89,45 @@ class AttachedNode:
         self.is_running = True
         self.paused = False
         self.cut_off_from: Sequence[str] = ()  # addresses of other nodes
-        self.harm: set[Command] = set()  # that was ever done to it
+        self.harm: set[Command] = set()  # fault commands attempted on this node
         self._site = site
         self._doing = asyncio.Lock()
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
-        """Start it with the command of the site, unless it runs."""
+        """Run the site's ``start`` command, unless the node is running."""
         if not self.is_running:
             await self._mend("start")
 
     async def kill(self) -> Evidence:
-        """End it at once."""
+        """Kill the node with the site's ``kill`` command."""
         return await self._do("kill")
 
     async def terminate(self) -> Evidence:
-        """Let it end by itself."""
+        """Shut the node down gracefully with the site's ``stop`` command."""
         return await self._do("stop")
 
     async def pause(self) -> Evidence:
-        """Stop it where it stands."""
+        """Pause the node with the site's ``pause`` command."""
         return await self._do("pause")
 
     async def resume(self) -> Evidence:
-        """Let it go on."""
+        """Resume the node if it is paused."""
         if not self.paused:
             return Evidence(f"{self.host.node} was not paused", True)
         return await self._do("resume")
 
     async def cut_off(self, peers: Sequence[str]) -> Sequence[Evidence]:
-        """Cut it off from exactly these addresses; return what the commands said."""
-        said = []
+        """Partition the node from exactly these addresses; return the commands' evidence."""
+        evidence = []
         if self.cut_off_from and peers != self.cut_off_from:
-            said.append(await self._do("heal"))
+            evidence.append(await self._do("heal"))
         if peers and peers != self.cut_off_from:
-            said.append(await self._do("cut", peers))
-        return said
+            evidence.append(await self._do("cut", peers))
+        return evidence
 
     async def release(self) -> None:
-        """Leave it as it was found: up, and in reach of the others."""
-        async with self._doing:  # what has begun ends first
+        """Restore the node: running, not paused, and connected to its peers."""
+        async with self._doing:  # wait for any running command
             pass
         if self.cut_off_from:
             await self._mend("heal")
@@ -136,23 +136,23 @@ class AttachedNode:
         await self.start(())
 
     async def _mend(self, command: Command) -> None:
-        """Do it until it works: after a kill, something of the old process may be in the way."""
+        """Retry a recovery command: after a kill, the old process may still hold resources."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(MEND_S):
                 while not (await self._do(command)).shown:  # noqa: ASYNC110
                     await asyncio.sleep(AGAIN_S)
 
     def mending(self) -> Iterator[str]:
-        """Yield the lines that bring it back after all that was done to it, for people."""
-        for command in dict.fromkeys(MENDED_BY[each] for each in MENDED_BY if each in self.harm):
+        """Yield the commands with which a user can undo every fault injected into the node."""
+        for command in dict.fromkeys(MENDED_BY[fault] for fault in MENDED_BY if fault in self.harm):
             yield self._site.command(command, self.host.node)
 
     def words_of_end(self) -> str:
-        """Return that it is down."""
+        """Return the message for a node that did not start."""
         return f"{self.host.node} ({self.host.address}) did not start"
 
     def wipe(self) -> Evidence:
-        """Refuse: the files are not ours."""
+        """Refuse: the files of an attached node are never deleted."""
         return Evidence(f"the files of {self.host.node} are not ours", False)
 
     async def _do(self, command: Command, peers: Sequence[str] = ()) -> Evidence:
@@ -164,14 +164,14 @@ class AttachedNode:
                 self.harm.add(command)
             try:
                 line = self._site.command(command, self.host.node, peers)
-                code, said = await asyncio.to_thread(_run, line)
+                code, output = await asyncio.to_thread(_run, line)
                 done = shown = code == 0
             except subprocess.TimeoutExpired:
-                said = f"the command has not ended in {COMMAND_S:g} s"
-                done, shown = command in MENDED_BY, False  # in doubt there is something to undo
+                output = f"the command has not ended in {COMMAND_S:g} s"
+                done, shown = command in MENDED_BY, False  # assume that a fault took effect
             if done:
                 self._note(command, peers)
-            return Evidence(f"{command} {self.host.node}: {said}", shown)
+            return Evidence(f"{command} {self.host.node}: {output}", shown)
 
     def _note(self, command: Command, peers: Sequence[str]) -> None:
         match command:
@@ -184,35 +184,35 @@ class AttachedNode:
 
 
 def _run(line: str) -> tuple[int, str]:
-    """Run a command of the site; return its exit code and what it said.
+    """Run a site command; return its exit code and output.
 
-    A node that it starts may print, and outlive this program. So it gets no pipe of ours, which
-    would close, nor anything else that is open here: uvloop would hand that on.
+    A node started by the command may write output and outlive this process. So it gets no pipe of
+    ours, which would close, and none of our other descriptors, which uvloop would pass on.
     """
-    with TemporaryFile() as printed:
+    with TemporaryFile() as output_file:
         process = subprocess.Popen(
             line,
             shell=True,
             stdin=subprocess.DEVNULL,
-            stdout=printed,
-            stderr=printed,
-            start_new_session=True,  # Ctrl-C is for this program alone
+            stdout=output_file,
+            stderr=output_file,
+            start_new_session=True,  # Ctrl-C must not reach the command
         )
         code = process.wait(COMMAND_S)
-        printed.seek(0)
-        said = printed.read(SAID_BYTES_MAX).decode(errors="replace").strip()
-    return code, said or f"exit code {code}"
+        output_file.seek(0)
+        output = output_file.read(SAID_BYTES_MAX).decode(errors="replace").strip()
+    return code, output or f"exit code {code}"
 
 
 async def cut_off(
     nodes: Mapping[NodeId, AttachedNode], rules: Iterable[LinkRule]
 ) -> Sequence[Evidence]:
-    """Let exactly the links in ``rules`` be cut; return what the commands said."""
+    """Partition exactly the links in ``rules``; return the commands' evidence."""
     wanted = cuts(rules, list(nodes))
-    said = await even_if_one_fails(
+    results = await even_if_one_fails(
         (
-            each.cut_off([nodes[peer].host.address for peer in wanted.get(node, ())])
-            for node, each in nodes.items()
+            member.cut_off([nodes[peer].host.address for peer in wanted.get(node, ())])
+            for node, member in nodes.items()
         )
     )
-    return [evidence for each in said for evidence in each]
+    return [evidence for result in results for evidence in result]

@@ -1,7 +1,7 @@
 """Real databases that outlive the command that started them: ``replication up postgresql``.
 
-They have the same state file as clusters of our own (``replication.cluster.detached``), so they are
-found, shown and stopped alike. What is done to them is done by their keeper.
+They use the same state file as the built-in clusters (``replication.cluster.detached``), so they
+are found, shown and stopped in the same way. The cluster daemon executes all commands.
 """
 
 import asyncio
@@ -24,21 +24,21 @@ from replication.v1 import control_pb2, storage_pb2
 
 
 def up(name: str, backend: str, nodes: int, settings: Mapping[str, Any], folder: Path) -> Detached:
-    """Start a database that stays; return when it serves. It begins empty."""
+    """Start an empty, detached database cluster; return when it is ready."""
     folder = folder.resolve()
-    known = read_state(folder)
-    if known is not None and known.alive:
-        raise ConfigError([f"{name} is up already, as {known.backend}; stop it first"])
+    existing = read_state(folder)
+    if existing is not None and existing.alive:
+        raise ConfigError([f"{name} is up already, as {existing.backend}; stop it first"])
     if (folder / SPEC_FILE).exists():
         raise ConfigError(
             [f"{folder} holds the data of another cluster; remove it or take another name"]
         )
     kept.usable(backend, nodes)
     folder.mkdir(parents=True, exist_ok=True)
-    for old in folder.glob("n*/"):  # of one that could not clean up after itself
+    for old in folder.glob("n*/"):  # left by a cluster that could not clean up
         shutil.rmtree(old)
-    made = kept.start(backend, nodes, settings, folder)
-    pid = made.pid
+    cluster = kept.start(backend, nodes, settings, folder)
+    pid = cluster.pid
     started = start_ticks(pid)
     if started is None:
         raise NodeFailed("", f"{name} is gone again; see {folder / kept.LOG_FILE}")
@@ -48,34 +48,37 @@ def up(name: str, backend: str, nodes: int, settings: Mapping[str, Any], folder:
         family=load_backend(backend).family,
         backend=backend,
         endpoints={
-            node: f"{host}:{made.ports[0]}" for node, host in made.hosts.items() if node != LEADER
+            node: f"{host}:{cluster.ports[0]}"
+            for node, host in cluster.hosts.items()
+            if node != LEADER
         },
         secret="",
         supervisor_pid=pid,
         supervisor_started=started,
         pids={},
-        url=made.url(),
+        url=cluster.url(),
     )
     state.write()
     return state
 
 
 def strike(state: Detached, do: str, nodes: Sequence[str]) -> list[str]:
-    """Do something to nodes of a database, or heal it; return a line about each."""
+    """Inject a fault into nodes, or heal the cluster; return one line per action."""
     lines: list[str] = kept.ask(state.folder, do, nodes)
     return lines
 
 
 def statuses(state: Detached) -> dict[str, control_pb2.StatusResponse]:
-    """Return what each node that answers says of itself."""
-    found = kept.ask(state.folder, "status")
+    """Return the status of each node that responds."""
+    replies = kept.ask(state.folder, "status")
     return {
-        node: control_pb2.StatusResponse.FromString(kept.raw(told)) for node, told in found.items()
+        node: control_pb2.StatusResponse.FromString(kept.raw(encoded))
+        for node, encoded in replies.items()
     }
 
 
 class Client(UnaryClient):
-    """Reads and writes keys as other clients do; the keeper asks the node."""
+    """A key-value client that sends its operations to the nodes through the cluster daemon."""
 
     def __init__(self, state: Detached) -> None:
         super().__init__(state.endpoints)
@@ -85,14 +88,14 @@ class Client(UnaryClient):
         """See ``UnaryClient``."""
         operation = numbered(1, attempt.request)
         operation.timeout_ms = max(1, attempt.node_timeout_ns // MILLISECOND_NS)
-        told = await asyncio.to_thread(
+        reply = await asyncio.to_thread(
             kept.ask,
             self._folder,
             "operate",
             [attempt.node],
             operation=operation.SerializeToString(),
         )
-        answer = storage_pb2.PipelineResult.FromString(kept.raw(told))
-        if answer.failure.reason == Unreachable.__name__:  # no node says that of itself
+        answer = storage_pb2.PipelineResult.FromString(kept.raw(reply))
+        if answer.failure.reason == Unreachable.__name__:  # set by the daemon, never by a node
             return Unreachable(attempt.node)
         return result_of(answer)

@@ -1,4 +1,4 @@
-"""Programs that are run to their end."""
+"""Runs a subprocess to completion."""
 
 import asyncio
 import contextlib
@@ -18,7 +18,7 @@ POLL_S = 0.001
 
 @dataclass(frozen=True, slots=True)
 class Ended:
-    """How a program has ended, and what it said."""
+    """The exit code, standard output and standard error of a finished process."""
 
     code: int
     printed: str
@@ -31,9 +31,9 @@ async def run_to_end(
     folder: Path | None = None,
     environment: Mapping[str, str] = MappingProxyType({}),
 ) -> Ended:
-    """Run a program to its end. ``environment`` is added to that of this process."""
-    # What it reads lies in a file: with a pipe, uvloop raises RuntimeError where a program ends
-    # before everything was written, be it nothing at all.
+    """Run a command to completion. ``environment`` is added to that of this process."""
+    # Input comes from a file: with a pipe, uvloop raises RuntimeError if the program exits before
+    # all input is written, even if the input is empty.
     with TemporaryFile() as file:
         file.write(given.encode())
         file.seek(0)
@@ -44,25 +44,25 @@ async def run_to_end(
             stderr=asyncio.subprocess.PIPE,
             cwd=folder,
             env={**os.environ, **environment},
-            start_new_session=True,  # a group of its own, which can be ended at one stroke
+            start_new_session=True,  # its own process group, so that one signal reaches all of it
         )
     try:
-        printed, complaint = await process.communicate()
+        stdout, stderr = await process.communicate()
     finally:
-        if process.returncode is None:  # nobody waits for it any more
+        if process.returncode is None:  # the caller was cancelled
             await _kill(process)
     assert process.returncode is not None, "it has ended"
     return Ended(
-        process.returncode, printed.decode(errors="replace"), complaint.decode(errors="replace")
+        process.returncode, stdout.decode(errors="replace"), stderr.decode(errors="replace")
     )
 
 
 async def _kill(process: asyncio.subprocess.Process) -> None:
-    """End a program and all that it has started; return when none of them can write any more."""
+    """Kill a process and its descendants; return when none of them can write any more."""
     with contextlib.suppress(ProcessLookupError):
-        os.killpg(process.pid, signal.SIGSTOP)  # or one could start another while they are counted
+        os.killpg(process.pid, signal.SIGSTOP)  # so that none forks while they are being listed
     pids = list(descendants(process.pid))
-    for pid in (*pids, -process.pid):  # and who is in its group without a parent
+    for pid in (*pids, -process.pid):  # including orphans in its process group
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     await process.wait()

@@ -1,6 +1,6 @@
 """A cluster of a real database as a ``replication.system.System``, for one side of a run.
 
-It is seen from outside: by its clients, and by asking each node again and again who leads.
+The cluster is observed as a black box: through its clients, and by polling each node's role.
 """
 
 import asyncio
@@ -48,19 +48,19 @@ from replication.v1 import control_pb2, event_pb2
 
 _NOT_OURS = "a real database does not let us do that"
 PREFIX = "replication/"  # of every key that is written
-LOOK_S = 0.05  # how often each node is asked who leads: no event is more precise
+LOOK_S = 0.05  # role polling interval, which limits the precision of event times
 POLL_S = 0.05
 LOOK_TIMEOUT_S = 0.5
 CONNECT_TIMEOUT_S = 30.0
 CONTENTS_TIMEOUT_S = 10.0
 CLOSE_TIMEOUT_S = 2.0
-PATIENCE = 10  # a cluster may take so many times as long to start as on a quiet machine
+PATIENCE = 10  # startup timeout, as a multiple of the startup time on an idle machine
 START_S_MIN = 60.0
 
 
 @dataclass(slots=True)
 class Cluster:
-    """What there is once the machines are made."""
+    """The parts of a cluster that exist once its network is set up."""
 
     engine: Engine
     nodes: dict[NodeId, DatabaseNode | AttachedNode]
@@ -69,7 +69,7 @@ class Cluster:
 
 
 class Databases:
-    """One real database a node, in ``folder``. Needs a running loop from the start."""
+    """Runs one database server per node, in ``folder``. Construct it in a running event loop."""
 
     simulated = False
 
@@ -85,16 +85,17 @@ class Databases:
         synced: bool = True,
         disks: bool = False,
     ) -> None:
-        """``chance`` is for links of clients. In a ``street`` programs outside reach the nodes.
+        """``chance`` is the random generator for faults on client links.
 
-        ``transacting``: clients ask for transactions. Unless it is ``synced``, what is stored
-        survives every fault, and no loss of power. With ``disks`` each node has one of its own,
-        which can lose what was not synced.
+        ``street``: an address block in which external applications reach the nodes.
+        ``transacting``: clients use transactions. Without ``synced``, stored data survives every
+        fault except a power loss. With ``disks``, each node has a simulated disk that can lose
+        unsynced writes.
         """
         self.clock = Timers()
         self.failures: list[NodeFailed] = []
         self.failed = asyncio.Event()
-        self.roles: dict[NodeId, event_pb2.RoleChanged] = {}  # as each node told it last
+        self.roles: dict[NodeId, event_pb2.RoleChanged] = {}  # as last reported by each node
         self._nodes = nodes
         self._choice = choice
         self._transacting = transacting
@@ -103,23 +104,23 @@ class Databases:
         assert self._backend.engine is not None, "the backend is a real database"
         self._kind = self._backend.engine
         self._street = street or Street()
-        self._claim: socket.socket | None = None  # to the street
+        self._claim: socket.socket | None = None  # reserves the address block
         self._network = self._lay_network(street)
         self._prefix = PREFIX
         self._chance = chance
         self._rules: Sequence[LinkRule] = ()
         self._made: Cluster | None = None
         self._launching = {node: asyncio.Lock() for node in nodes}
-        self._answering: set[NodeId] = set()  # connected to, since they were started
+        self._answering: set[NodeId] = set()  # nodes connected to since their last start
         self._events: list[NodeEvent] = []
         self._synced = synced
         self._disks = Disks({node: self._folder / node for node in nodes if disks})
         self._sync_ns: tuple[int, int] | None = None
-        # Many threads share the work of a database, and wait at once: that adds up to nothing.
+        # A database's many threads wait for a core at once, so the sum would be meaningless.
         self._waiting = Waiting(tuple, self._helpers)
-        self.waits_for = ""  # what last kept it from serving
+        self.waits_for = ""  # the latest reason why the cluster was not ready
         self._stopping = False
-        self._tasks: list[asyncio.Task[None]] = []  # that go on for as long as it runs
+        self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled by ``stop``
 
     def _lay_network(self, street: Street | None) -> Network | Proxy | Addresses:
         if namespaces():
@@ -127,15 +128,15 @@ class Databases:
         ports = sorted({*self._kind.ports, *self._kind.doors})
         if street is None:
             self._street, self._claim = take(ports)
-        doors = () if street is None else self._kind.doors
-        return Proxy(self._nodes, self._folder, ports, self._street, doors)
+        client_ports = () if street is None else self._kind.doors
+        return Proxy(self._nodes, self._folder, ports, self._street, client_ports)
 
     def _helpers(self) -> list[int]:
         return [] if self._network.pid is None else [self._network.pid]
 
     @property
     def engine(self) -> Engine:
-        """What speaks to the database, once it was started."""
+        """The database adapter; available once the cluster has been started."""
         return self._cluster.engine
 
     @property
@@ -146,11 +147,11 @@ class Databases:
     def _node(self, node: NodeId) -> DatabaseNode | AttachedNode:
         return self._cluster.nodes[node]
 
-    # Life.
+    # Lifecycle.
 
     async def start(self) -> None:
-        """Start all members and make one cluster of them; raise NodeFailed if it never serves."""
-        # Drivers complain of lost connections. Here they are lost on purpose.
+        """Start all nodes and form the cluster; raise NodeFailed if it does not become ready."""
+        # Silence drivers' warnings about lost connections, which faults cause on purpose.
         logging.getLogger().addHandler(logging.NullHandler())
         self._folder.mkdir(parents=True, exist_ok=True)
         self._want_room()
@@ -166,16 +167,16 @@ class Databases:
                 await self._form(engine)
                 self._tasks += map(asyncio.create_task, (self._watch(), self._operate()))
                 await self.until_whole()
-                # What there is before the load was partly made without syncs, to save time.
+                # Setup skips some syncs to save time, so mark its writes as durable.
                 await self._disks.settle(self._nodes)
         except TimeoutError:
-            words = f"{self._backend.title} does not serve after {limit_s:g} s: {self.waits_for}"
-            raise NodeFailed("", words) from None
+            message = f"{self._backend.title} does not serve after {limit_s:g} s: {self.waits_for}"
+            raise NodeFailed("", message) from None
         except CommandFailed as error:
             raise NodeFailed("", str(error)) from None
 
     async def _form(self, engine: Engine) -> None:
-        """Start all members, and make one cluster of them."""
+        """Start all nodes and form the cluster."""
         for nodes in self._in_turn(engine):
             await until_one_fails(map(self._launch, nodes))
         await engine.form()
@@ -185,7 +186,7 @@ class Databases:
         return max(START_S_MIN, PATIENCE * self._cluster.engine.package.start_s)
 
     def _in_turn(self, engine: Engine) -> Iterable[Sequence[NodeId]]:
-        """Return which nodes start at once, before the next ones do."""
+        """Return the startup order, as batches of nodes that start in parallel."""
         if engine.together:
             return [self._nodes]
         if engine.copies_first:
@@ -193,30 +194,30 @@ class Databases:
         return [[node] for node in self._nodes]
 
     def _want_room(self) -> None:
-        """Raise NodeFailed if the disk can't hold what the nodes write."""
+        """Raise NodeFailed if there is too little free disk space for the nodes."""
         needed_mb = len(self._nodes) * self._kind.package.disk_mb
         free_mb = shutil.disk_usage(self._folder).free >> 20
         if free_mb < needed_mb:
             nodes = f"{len(self._nodes)} nodes of {self._backend.title}"
-            words = f"{nodes} write {needed_mb} MB, and {free_mb} MB are free for {self._folder}"
-            raise NodeFailed("", words)
+            message = f"{nodes} write {needed_mb} MB, and {free_mb} MB are free for {self._folder}"
+            raise NodeFailed("", message)
 
     async def _operate(self) -> None:
-        """Look after it."""
+        """Run the engine's operator, and record a failure if it crashes."""
         try:
             await self._cluster.engine.operate(self._restart)
-        except Exception as error:  # a mistake of ours: the cluster is left to itself
+        except Exception as error:  # a bug of ours: the cluster continues without an operator
             self._on_end(NodeFailed("", f"{self._backend.title} lost its operator: {error!r}"))
 
     async def _restart(self, name: NodeId) -> None:
-        """End a node and start it again, unless something else was done to it meanwhile."""
+        """Kill and restart a node, unless it is down or paused by now."""
         if self.is_up(name):
             await self.kill(name)
             await self._launch(name)
 
     def _make(self) -> Cluster:
         backend, settings = self._backend, self._choice.settings
-        place = find(backend.name, self._kind.package)
+        installation = find(backend.name, self._kind.package)
         hosts = {}
         for node in self._nodes:
             folder = self._folder / node
@@ -225,10 +226,10 @@ class Databases:
                 address=self._network.address(node),
                 binds=self._network.binds(node),
                 folder=folder,
-                root=place.root,
+                root=installation.root,
                 entrance=self._network.entrance(node),
-                # Two servers in namespaces may have the same number, and so the same files in /tmp.
-                environment={**place.environment, "TMPDIR": str(folder)},
+                # Servers in separate namespaces may share a PID, and so file names in /tmp.
+                environment={**installation.environment, "TMPDIR": str(folder)},
                 shift=self._street.shift,
                 ports=self._ports(node),
                 synced=self._synced,
@@ -245,7 +246,7 @@ class Databases:
         return Cluster(engine, nodes, work, clients)
 
     def _ports(self, node: NodeId) -> Mapping[int, int]:
-        """Return the ports that are not the usual ones, by these."""
+        """Return a node's port overrides, keyed by default port."""
         return {}
 
     def _machine(self, host: Host) -> DatabaseNode | AttachedNode:
@@ -253,7 +254,7 @@ class Databases:
 
     async def _launch(self, name: NodeId) -> None:
         """Start a node and return once there is a connection to it."""
-        async with self._launching[name]:  # a fault and the operator may both want it
+        async with self._launching[name]:  # a fault and the operator may both start the node
             await self._launch_alone(name)
 
     async def _launch_alone(self, name: NodeId) -> None:
@@ -261,18 +262,18 @@ class Databases:
         if not node.is_running:
             is_new = await self._disks.mount(name)
             await engine.prepare(node.host)
-            if is_new:  # what was prepared is ours, not the database's to sync
+            if is_new:  # the database is not responsible for syncing the files we prepared
                 await self._disks.settle([name])
             await node.start(engine.commands(node.host))
         while name not in self._answering:
             try:
                 async with asyncio.timeout(CONNECT_TIMEOUT_S):
-                    # In a task of its own: what a driver cancels there says nothing of this one.
+                    # A separate task, so that a driver's own cancellations don't affect this one.
                     await asyncio.create_task(engine.connect(node.host))
                 self._answering.add(name)
-            except Exception as error:  # a driver's, as long as nobody listens
+            except Exception as error:  # any driver error, until the node listens
                 if (task := asyncio.current_task()) and task.cancelling():
-                    raise asyncio.CancelledError from error  # it took that for a failure of its own
+                    raise asyncio.CancelledError from error  # the driver masked our cancellation
                 cause = error.__cause__ or error
                 self.waits_for = f"{name} says {str(cause).rstrip('.') or type(cause).__name__}"
                 if not node.is_running:
@@ -280,23 +281,23 @@ class Databases:
                 await asyncio.sleep(POLL_S)
 
     async def missing(self, members: Sequence[NodeId]) -> str:
-        """Return what keeps ``members`` from serving all clients in full; "" when nothing does."""
+        """Return why ``members`` are not fully available to clients, or "" if they are."""
         return not_serving(members, await self.statuses(members))
 
     async def until_whole(self) -> None:
-        """Return once all nodes serve all clients in full."""
+        """Wait until all nodes are fully available to clients."""
         while missing := await self.missing(self._nodes):
             self.waits_for = missing
             await asyncio.sleep(POLL_S)
 
     async def stop(self) -> None:
-        """End everything; what the nodes had stored stays in their folders."""
+        """Release all nodes, disks, connections and the network; the node logs remain."""
         self._stopping = True
         for task in self._tasks:
             task.cancel()
         try:
             if self._made is not None:
-                await even_if_one_fails(each.release() for each in self._made.nodes.values())
+                await even_if_one_fails(node.release() for node in self._made.nodes.values())
                 await self._disks.end()
                 await self._let_go(self._made)
         finally:
@@ -306,7 +307,7 @@ class Databases:
             self.clock.close()
 
     async def _let_go(self, made: Cluster) -> None:
-        """Close connections whose other end is gone. Some drivers would wait for it for ever."""
+        """Close the connections, with a timeout: some drivers wait forever for a dead peer."""
         with contextlib.suppress(TimeoutError):
             async with asyncio.timeout(CLOSE_TIMEOUT_S):
                 await made.work.close()
@@ -315,7 +316,7 @@ class Databases:
 
     def _on_end(self, failure: NodeFailed) -> None:
         self._answering.discard(failure.node)
-        if self._disks.is_full(failure.node):  # most end then
+        if self._disks.is_full(failure.node):  # most databases exit when the disk is full
             return
         self.failures.append(failure)
         self.failed.set()
@@ -323,17 +324,17 @@ class Databases:
     # Nodes.
 
     def is_running(self, node: NodeId) -> bool:
-        """Return whether there is a process, paused or not."""
+        """Return whether the node's process exists, paused or not."""
         return self._node(node).is_running
 
     def is_up(self, node: NodeId) -> bool:
-        """Return whether there is a process that can answer: not paused, and started."""
+        """Return whether the node can respond: it has finished starting and is not paused."""
         return node in self._answering and not self._node(node).paused
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down; return when it answers.
+        """Start a node that is down; return when it responds.
 
-        Raises NodeFailed if it never does: another fault may keep those down that it waits for.
+        Raises NodeFailed on timeout: it may be waiting for nodes that another fault keeps down.
         """
         if self.is_running(node):
             return Evidence(f"{node} runs already", False)
@@ -342,23 +343,23 @@ class Databases:
             async with asyncio.timeout(limit_s):
                 await self._launch(node)
         except TimeoutError:
-            words = f"{node} does not answer after {limit_s:g} s: {self.waits_for}"
-            raise NodeFailed(node, words) from None
+            message = f"{node} does not answer after {limit_s:g} s: {self.waits_for}"
+            raise NodeFailed(node, message) from None
         pid = self._node(node).pid
         return Evidence(f"{node} serves again" + (f" as pid {pid}" if pid else ""), True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """End a node with SIGKILL: its page cache survives."""
+        """Kill a node with SIGKILL; its page cache survives."""
         self._answering.discard(node)
         return await self._node(node).kill()
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Ask a node to end with SIGTERM."""
+        """Shut a node down gracefully, by default with SIGTERM."""
         self._answering.discard(node)
         return await self._node(node).terminate()
 
     async def wipe(self, node: NodeId) -> Evidence:
-        """Delete all files of a node that is down, but its log."""
+        """Delete all files of a node that is down, except its log."""
         evidence = await asyncio.to_thread(self._node(node).wipe)
         await self._disks.settle([node])
         return evidence
@@ -368,17 +369,17 @@ class Databases:
         return await self._node(node).pause()
 
     async def resume(self, node: NodeId) -> Evidence:
-        """Let a node go on with SIGCONT."""
+        """Resume a node with SIGCONT."""
         return await self._node(node).resume()
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Kill a node and take what it had not synced, or with ``torn`` a part of that."""
+        """Kill a node and discard its unsynced writes, or with ``torn`` only some of them."""
         return [await self.kill(node), *await self._disks.cut(node, torn=torn)]
 
     # Links, clocks and disks.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        """Put exactly these rules in force; return when they hold everywhere."""
+        """Replace the active link rules; return when they apply everywhere."""
         self._rules = rules
         if self._made is None:
             return ()
@@ -388,10 +389,10 @@ class Databases:
 
     def _of_clients(self, rules: Iterable[LinkRule]) -> list[LinkRule]:
         nodes = frozenset(self._nodes)
-        return [each for each in rules if not nodes.issuperset((each.source, each.destination))]
+        return [rule for rule in rules if not nodes.issuperset((rule.source, rule.destination))]
 
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return how many packets between nodes, and attempts of clients, were ``verb``."""
+        """Return how many inter-node packets or client attempts were "dropped" or "delayed"."""
         gates = self._cluster.clients.gates
         counted = await self._network.struck(verb, links)
         return {
@@ -400,94 +401,96 @@ class Databases:
         }
 
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
-        """Refuse: all nodes have the clock of this machine."""
+        """Raise NoAnswer: all nodes share this machine's clock."""
         raise NoAnswer(_NOT_OURS)
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
-        """Let the disk of a node be slow, full, or stand still; while it is full, it may end."""
+        """Make a node's disk slow, full or stalled. The node may exit while the disk is full."""
         return await self._disks.set(node, state, is_running=self.is_running(node))
 
     def refused_write(self, node: NodeId) -> Evidence:
-        """Return whether a node ended while its disk was full."""
+        """Return evidence of whether a node exited while its disk was full."""
         return self._disks.refused_write(node)
 
-    # Looking.
+    # Monitoring.
 
     async def statuses(
         self, nodes: Iterable[NodeId], timeout_s: float = 1.0
     ) -> dict[NodeId, control_pb2.NodeStatus]:
-        """Return what nodes say of themselves; who does not answer is left out."""
-        asked = [node for node in nodes if self.is_up(node)]
-        answers = await asyncio.gather(*(self._status(node, timeout_s) for node in asked))
-        return {node: each for node, each in zip(asked, answers, strict=True) if each is not None}
+        """Return the status that each node reports, omitting nodes that do not respond."""
+        up = [node for node in nodes if self.is_up(node)]
+        answers = await asyncio.gather(*(self._status(node, timeout_s) for node in up))
+        return {
+            node: status for node, status in zip(up, answers, strict=True) if status is not None
+        }
 
     async def _status(self, node: NodeId, timeout_s: float) -> control_pb2.NodeStatus | None:
         engine = self._cluster.engine
         try:
             async with asyncio.timeout(timeout_s):
                 status = await engine.status(engine.hosts[node])
-        except Exception:  # a driver's: it does not answer
+        except Exception:  # any driver error: the node does not respond
             return None
         status.node, status.backend = node, self._backend.name
         return status
 
     async def _watch(self) -> None:
-        """Ask each node again and again what it is, and keep what has changed."""
+        """Poll the role of each node and record the changes."""
         await asyncio.gather(*map(self._watch_node, self._nodes))
 
     async def _watch_node(self, node: NodeId) -> None:
-        seen: event_pb2.RoleChanged | None = None
-        while not self._stopping:  # a driver may take a cancellation for a failure of its own
+        previous: event_pb2.RoleChanged | None = None
+        while not self._stopping:  # a driver may turn a cancellation into its own error
             status = await self._status(node, LOOK_TIMEOUT_S) if self.is_up(node) else None
             if status is not None:
-                now = event_pb2.RoleChanged(
+                current = event_pb2.RoleChanged(
                     role=status.role, term=status.term, leader=status.leader
                 )
-                if now != seen:
-                    self.roles[node] = now
-                    name, fields = event_record(event_pb2.Event(role_changed=now))
+                if current != previous:
+                    self.roles[node] = current
+                    name, fields = event_record(event_pb2.Event(role_changed=current))
                     self._events.append(NodeEvent(self.clock.now_ns(), node, name, fields))
-                    seen = now
+                    previous = current
             await asyncio.sleep(LOOK_S)
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        """Return every key that a replica holds, without the values; raise NoAnswer."""
+        """Return every key that a replica stores, without the values. Raises NoAnswer."""
         engine = self._cluster.engine
         try:
             async with asyncio.timeout(CONTENTS_TIMEOUT_S):
-                held = await engine.contents(engine.hosts[node], self._prefix)
-        except Exception as error:  # a driver's
+                values = await engine.contents(engine.hosts[node], self._prefix)
+        except Exception as error:  # any driver error
             raise NoAnswer(f"{node} does not show what it holds: {error!r}") from None
-        found = []
-        for key, each in sorted(held.items()):
-            version = version_of(each)
+        contents = []
+        for key, value in sorted(values.items()):
+            version = version_of(value)
             version.ClearField("value")
-            found.append(
+            contents.append(
                 control_pb2.KeyContents(
                     key=key.removeprefix(self._prefix),
                     owners=engine.owners(key),
                     versions=[version],
                 )
             )
-        return found
+        return contents
 
     async def watch_machine(self, until_ns: int) -> None:
-        """Measure until then how long nodes and this process wait for a core."""
+        """Measure until ``until_ns`` how long this process and the proxy, if any, wait for CPU."""
         await self._waiting.watch_load(until_ns + self.clock.zero_ns)
 
     def account(self) -> Account:
-        """Return what was seen from outside; what a database counts by itself stays its own."""
+        """Return the black-box observations; the database's own metrics are not collected."""
         nodes = self._made.nodes if self._made else {}
-        fast, slow = self._sync_ns or (None, None)
+        p50_ns, p99_ns = self._sync_ns or (None, None)
         return Account(
             events=sorted(self._events, key=lambda event: event.time_ns),
-            cpu_seconds={node: round(each.cpu_seconds, 3) for node, each in nodes.items()},
+            cpu_seconds={node: round(process.cpu_seconds, 3) for node, process in nodes.items()},
             machine=self._waiting.report(),
             conditions=self._conditions() if self._made else "",
             polled_every_ns=round(LOOK_S * 1e9),
             simulated_disks=self._disks.are_there,
-            sync_ns_p50=fast,
-            sync_ns_p99=slow,
+            sync_ns_p50=p50_ns,
+            sync_ns_p99=p99_ns,
         )
 
     def _conditions(self) -> str:
@@ -495,14 +498,14 @@ class Databases:
         title, disks = self._backend.title, self._disks.are_there
         return engine.conditions(title, transacting=self._transacting, disks=disks)
 
-    # Work.
+    # Workload.
 
     def connect(self, client: str, sink: Sink) -> ClientLink:
-        """Return the way of ``client`` to the nodes."""
+        """Return the link through which ``client`` reaches the nodes."""
         return self._cluster.clients.connect(client, sink)
 
     async def command(
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        """Refuse: operators speak to a real database in its own way."""
+        """Raise InvalidRequest: a real database is administered with its own tools."""
         raise InvalidRequest(_NOT_OURS)

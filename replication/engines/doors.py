@@ -1,12 +1,12 @@
-"""Doors to the nodes of a cluster, for programs outside.
+"""TCP proxy between applications and database nodes.
 
-A socket stays in the network in which it was made. So whoever starts a cluster listens outside, and
-hands the sockets to the process in the namespaces, which accepts there and leads each client to a
-node. Each node has a door, and one more leads to whoever is the leader.
+A socket stays in the network namespace in which it was created. So the process that starts a
+cluster binds the sockets outside and passes them to the daemon inside, which accepts connections
+and forwards each to a node. Each node has a listener, and one more leads to the current leader.
 
-What a client sees is what it would see of a real machine: nobody listens where a node is dead, a
-paused one takes the connection and says nothing, and a connection whose node has died ends, and is
-reset once the client sends something there.
+Clients see what they would see from a real machine: a dead node refuses connections, a paused node
+accepts them and stays silent, and a connection whose node has died is closed, then reset when the
+client next sends on it.
 """
 
 import asyncio
@@ -20,52 +20,52 @@ from typing import Any, Final, Protocol
 from replication.engines.story import Link, Story
 
 CHUNK_BYTES = 1 << 16
-WAITING = 256  # clients that are not accepted yet
+WAITING = 256  # listen backlog
 RESET = struct.pack("ii", 1, 0)  # SO_LINGER: close it with a reset
 LEADER: Final = "leader"
 
 
 class Nodes(Protocol):
-    """What doors have to know of a cluster (``databases.Databases``)."""
+    """The node state that the proxy needs from a cluster (``databases.Databases``)."""
 
     def is_running(self, node: str) -> bool:
-        """Return whether there is a process, paused or not."""
+        """Return whether the node's process exists, paused or not."""
 
     def is_up(self, node: str) -> bool:
-        """Return whether there is a process that can answer."""
+        """Return whether the node can respond."""
 
 
 @dataclass(frozen=True, slots=True)
 class Trap:
-    """A node to be killed when it has done something."""
+    """A trigger that kills a node once it has executed a matching request, losing the reply."""
 
-    word: bytes  # in what a client sends it, in capitals
+    word: bytes  # upper-case bytes to look for in requests
     node: str  # or LEADER
     kill: Callable[[str], Awaitable[None]]
 
 
 def listening(host: str, port: int) -> socket.socket:
-    """Return a socket that is bound, and listens once its door is opened.
+    """Return a bound socket, which starts listening in ``Door.open``.
 
-    It can be opened again only if it has its port by number.
+    It can be reopened only if it was bound to an explicit port, not to port 0.
     """
-    end = socket.socket()
-    end.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    sock = socket.socket()
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
     try:
-        end.bind((host, port))
+        sock.bind((host, port))
     except OSError:
-        end.close()
+        sock.close()
         raise
-    return end
+    return sock
 
 
 class Door:
-    """A socket that listens outside, and to whom it leads."""
+    """A listening socket outside the namespaces, and the node that it forwards to."""
 
     def __init__(
         self, listening: socket.socket, port: int, node: str, *, has_data: bool = True
     ) -> None:
-        """``port`` is that of ``node`` inside; the database is there, or who watches it."""
+        """``port`` is the node's port; ``has_data`` is False for a monitor such as Sentinel."""
         self.port = port
         self.has_data = has_data
         self.node = node
@@ -74,12 +74,12 @@ class Door:
         self._is_open = False
 
     def open(self, entered: Callable[["Door", socket.socket], None]) -> None:
-        """Let clients in; ``entered`` is called with each."""
+        """Start accepting connections; ``entered`` is called with each one."""
         if self._is_open:
             return
 
         def accept() -> None:
-            with contextlib.suppress(BlockingIOError, ConnectionError):  # it has gone again
+            with contextlib.suppress(BlockingIOError, ConnectionError):  # the client has gone
                 client, _ = self._listening.accept()
                 client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
                 entered(self, client)
@@ -89,20 +89,20 @@ class Door:
         self._is_open = True
 
     def shut(self) -> None:
-        """Refuse clients, as a machine does on which nobody listens."""
+        """Refuse connections, like a closed port, until ``open`` is called again."""
         if self._is_open:
             asyncio.get_running_loop().remove_reader(self._listening.fileno())
             self._listening.shutdown(socket.SHUT_RDWR)
             self._is_open = False
 
     def close(self) -> None:
-        """Refuse clients for good."""
+        """Close the socket permanently."""
         self.shut()
         self._listening.close()
 
 
 class Doors:
-    """All doors of one cluster. Needs a running loop."""
+    """The client proxy of one cluster, with all its listeners. Needs a running event loop."""
 
     def __init__(
         self,
@@ -114,9 +114,10 @@ class Doors:
         *,
         has_leader: bool = True,
     ) -> None:
-        """``addresses`` are those of the nodes inside. Without a leader any of them will do.
+        """``addresses`` are the nodes' internal addresses.
 
-        ``is_answer`` tells an answer from what a protocol says between two ends.
+        ``is_answer`` distinguishes a response from protocol overhead. Without ``has_leader``, the
+        leader's listener forwards to any node that is up.
         """
         self._doors = list(doors)
         self._nodes = nodes
@@ -125,36 +126,36 @@ class Doors:
         self._is_answer = is_answer
         self._has_leader = has_leader
         self._trap: Trap | None = None
-        self._trapped: Link | None = None  # who has walked into it, and waits for the answer
-        self._passing = asyncio.Event()  # whether the links of clients let anything through
+        self._trapped: Link | None = None  # the connection that matched, awaiting its response
+        self._passing = asyncio.Event()  # cleared while clients are partitioned from the nodes
         self._passing.set()
-        self._changed = asyncio.Event()  # set whenever the nodes have changed, and replaced
+        self._changed = asyncio.Event()  # set and replaced on every ``update``
         self._tasks: set[asyncio.Task[None]] = set()
 
     def arm(self, trap: Trap) -> None:
-        """Let the next client that sends a certain word be the last one to use its node."""
+        """Set a trigger that kills its node on the next matching request."""
         self._trap = trap
 
     def disarm(self) -> Trap | None:
-        """Forget the trap; return it unless it has killed its node."""
+        """Remove the trigger; return it if it has not fired."""
         missed, self._trap, self._trapped = self._trap, None, None
         return missed
 
     def cut(self) -> None:
-        """Let nothing through between clients and nodes, until ``heal``."""
+        """Partition all clients from all nodes until ``heal``."""
         self._passing.clear()
 
     def heal(self) -> None:
         self._passing.set()
 
     def update(self) -> None:
-        """Open and shut doors by what the nodes and the leader are now."""
-        for door in self._doors:
-            node = self._node_behind(door)
+        """Open or close each listener to match the current nodes and leader."""
+        for listener in self._doors:
+            node = self._node_behind(listener)
             if node and self._nodes.is_running(node):
-                door.open(self._enter)
+                listener.open(self._enter)
             else:
-                door.shut()
+                listener.shut()
         self._changed.set()
         self._changed = asyncio.Event()
 
@@ -163,7 +164,7 @@ class Doors:
 
     @property
     def first(self) -> str:
-        """The node to which clients are led that ask for none: "" if there is none now."""
+        """The default node: the leader, or any node that is up if leaderless; "" if none."""
         if self._has_leader:
             return self._story.leader
         return next(filter(self._nodes.is_up, self._addresses), "")
@@ -178,30 +179,30 @@ class Doors:
         return task
 
     async def _join(self, door: Door, client: socket.socket) -> None:
-        """Connect a client with a node, until both have said all."""
+        """Relay a client connection to a node until both directions are closed."""
         reader, writer = await asyncio.open_connection(sock=client)
         try:
             await self._passing.wait()
             node = self._node_behind(door)
             while door.node == LEADER and node and not self._nodes.is_up(node):
-                await self._changed.wait()  # it is paused: another one may lead soon
+                await self._changed.wait()  # it is paused: another node may lead soon
                 node = self._node_behind(door)
             try:
-                far_reader, far_writer = await asyncio.open_connection(
+                node_reader, node_writer = await asyncio.open_connection(
                     self._addresses[node], door.port
                 )
-            except (KeyError, OSError):  # nobody leads, or the node is down
+            except (KeyError, OSError):  # there is no leader, or the node is down
                 _reset(writer)
                 return
             link = Link(node, door.has_data)
-            with contextlib.closing(far_writer):
-                up = self._begin(self._up(link, reader, writer, far_writer))
-                await self._down(link, far_reader, writer)
+            with contextlib.closing(node_writer):
+                upstream = self._begin(self._up(link, reader, writer, node_writer))
+                await self._down(link, node_reader, writer)
                 await self._passing.wait()
                 self._story.ended(link)
                 if not writer.is_closing():
                     writer.write_eof()
-                await up
+                await upstream
         finally:
             writer.close()
 
@@ -212,7 +213,7 @@ class Doors:
         writer: asyncio.StreamWriter,
         far_writer: asyncio.StreamWriter,
     ) -> None:
-        """Hand on what a client sends."""
+        """Forward a client's requests to the node."""
         tail = b""
         with contextlib.suppress(ConnectionError):
             while data := await reader.read(CHUNK_BYTES):
@@ -224,22 +225,22 @@ class Doors:
                 if self._trap is not None and self._trapped is None:
                     tail = self._watch(link, self._trap, tail + data.upper())
                 await _send(far_writer, data)
-        # Also if it was reset: else its transaction would stay open, with all that it has locked.
+        # Also after a reset: otherwise the client's transaction would stay open and keep its locks.
         await self._passing.wait()
         if not far_writer.is_closing():
             far_writer.write_eof()
 
     def _watch(self, link: Link, trap: Trap, said: bytes) -> bytes:
-        """Look for what the trap waits for; return the end, in which its beginning may be."""
-        meant = self._story.leader if trap.node == LEADER else trap.node
-        if link.node == meant and trap.word in said:
+        """Search ``said`` for the trigger's word; return the tail, where a match may begin."""
+        target = self._story.leader if trap.node == LEADER else trap.node
+        if link.node == target and trap.word in said:
             self._trapped = link
         return said[-len(trap.word) + 1 :] if len(trap.word) > 1 else b""
 
     async def _down(
         self, link: Link, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
     ) -> None:
-        """Hand on what a node answers, unless it is to be the last thing that it has done."""
+        """Forward a node's responses; if the trigger fires, kill the node instead."""
         with contextlib.suppress(ConnectionError):
             while data := await reader.read(CHUNK_BYTES):
                 if link is self._trapped and self._is_answer(data) and (trap := self.disarm()):
@@ -250,16 +251,16 @@ class Doors:
                 await _send(writer, data)
 
     async def close(self) -> None:
-        """Let nobody in any more, and end all connections."""
-        for door in self._doors:
-            door.close()
+        """Close all listeners and connections."""
+        for listener in self._doors:
+            listener.close()
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
 
 
 async def _send(writer: asyncio.StreamWriter, data: bytes) -> None:
-    """Raise ConnectionError if the other end is gone: uvloop would raise RuntimeError."""
+    """Send ``data``; raise ConnectionError if the peer is gone (uvloop raises RuntimeError)."""
     if writer.is_closing():
         raise ConnectionResetError
     writer.write(data)
@@ -267,8 +268,8 @@ async def _send(writer: asyncio.StreamWriter, data: bytes) -> None:
 
 
 def _reset(writer: asyncio.StreamWriter) -> None:
-    """End a connection as the kernel of a machine does on which nobody has it."""
-    end = writer.get_extra_info("socket")
-    if end is not None and not writer.is_closing():
-        end.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
+    """Abort a connection with a TCP reset, as a kernel does for an unknown connection."""
+    sock = writer.get_extra_info("socket")
+    if sock is not None and not writer.is_closing():
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
     writer.transport.abort()

@@ -1,7 +1,7 @@
-"""The seam between a real database and everything else: one ``Engine`` a database.
+"""``Engine``, the interface that the adapter of each real database implements.
 
-An engine says which programs make a node, who leads, what one node holds, and how a key is read and
-written. Processes, links, load and evidence are the same for all of them (``replication.engines``).
+An engine defines how to start a node, find the leader, list a node's data, and read and write a
+key. Process control, networking, workload and fault evidence are shared (``replication.engines``).
 """
 
 import asyncio
@@ -25,16 +25,16 @@ if TYPE_CHECKING:
 
 _T = TypeVar("_T")
 
-# In a namespace programs see themselves as root. What stands there before one that refuses to be.
+# In a user namespace, programs run as root. Command prefix for those that refuse to.
 NOT_ROOT = ("unshare", "--user", "--map-user=1000", "--map-group=1000")
 LOG_FILE = "node.log"
-OPENED_AT_ONCE = 4  # connections to one node
-WORDS_MAX = 300  # of what a command said before it failed
+OPENED_AT_ONCE = 4  # concurrent connection attempts per node
+WORDS_MAX = 300  # characters of a failed command's output that an error includes
 OWN_DISKS = (
     "Its disks are simulated and answer a sync at once: its latencies compare only with those of "
     "others on such disks."
 )
-# What a Java server logs, into the log of its node.
+# Logback configuration that sends a Java server's output to its node's log.
 LOGBACK = """<configuration>
   <appender name="out" class="ch.qos.logback.core.ConsoleAppender">
     <encoder><pattern>%date{ISO8601} %-5level %logger{0}: %msg%n</pattern></encoder>
@@ -46,87 +46,87 @@ LOGBACK = """<configuration>
 
 
 def not_root() -> tuple[str, ...]:
-    """Return what stands before a program that refuses to be root."""
+    """Return the command prefix for a program that refuses to run as root."""
     return NOT_ROOT if namespaces() else ()
 
 
 class CommandFailed(ReplicationError):
-    """A program that prepares or looks after a node did not succeed."""
+    """A setup or maintenance command of a node failed."""
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Package:
-    """What has to be there before a cluster can start, and what a node of it costs."""
+    """The software that a database needs, and the resources that each node uses."""
 
-    programs: tuple[str, ...]  # "etcd"; they are found on the PATH that commands get
-    folder: str = ""  # in which it is kept once fetched; "": that of its backend alone
-    folders: tuple[str, ...] = ()  # where else they may lie: "/usr/lib/postgresql/*/bin"
-    debian: tuple[str, ...] = ()  # the packages that have them; "this|that": whichever there is
-    conda: tuple[str, ...] = ()  # of conda-forge, where that has a newer one than Debian
-    maven: tuple[str, ...] = ()  # "group:artifact:version"; with all they need on the CLASSPATH
-    java: tuple[int, int] | None = None  # the oldest and the newest version in which it runs
+    programs: tuple[str, ...]  # "etcd"; looked up on the PATH that commands run with
+    folder: str = ""  # cache folder for the download; "": the backend's name
+    folders: tuple[str, ...] = ()  # other places to search: "/usr/lib/postgresql/*/bin"
+    debian: tuple[str, ...] = ()  # Debian packages; "this|that": the first that is available
+    conda: tuple[str, ...] = ()  # conda-forge packages, if they are newer than Debian's
+    maven: tuple[str, ...] = ()  # "group:artifact:version"; on the CLASSPATH with dependencies
+    java: tuple[int, int] | None = None  # the oldest and newest supported Java versions
     drivers: tuple[str, ...] = ()  # Python modules, imported when a cluster starts
-    version: tuple[str, ...] = ()  # the command that prints it; the first number with a dot is it
+    version: tuple[str, ...] = ()  # command that prints the version as its first dotted number
     version_min: tuple[int, ...] = ()
-    memory_mb: int  # of one node
-    disk_mb: int = 5  # of one node, while it runs
-    start_s: float  # until a cluster of three serves, on a quiet machine
+    memory_mb: int  # per node
+    disk_mb: int = 5  # per running node
+    start_s: float  # startup time of a three-node cluster on an idle machine
 
 
 @dataclass(frozen=True, slots=True)
 class Host:
-    """The machine of one node, as far as the database can tell."""
+    """The machine of one node, as the database sees it."""
 
     node: str  # "n1"
-    address: str  # at which the other nodes reach it: ports are its own to choose
-    binds: str  # at which it listens, and clients reach it: the same, unless there is a proxy
-    folder: Path  # its own, absolute; what is in there outlives the process
-    root: Path = Path("/")  # below it lies what the packages of the database have
-    entrance: tuple[str, ...] = ()  # what stands before a command that is to run there
+    address: str  # used by the other nodes; the database may choose any port
+    binds: str  # listen address, used by clients; equals ``address`` unless there is a proxy
+    folder: Path  # absolute path of the node's data folder, which outlives the process
+    root: Path = Path("/")  # installation root of the database's packages
+    entrance: tuple[str, ...] = ()  # prefix that runs a command on this host
     environment: Mapping[str, str] = field(default_factory=dict)
-    shift: int = 0  # by which its ports are above the usual ones
-    ports: Mapping[int, int] = field(default_factory=dict)  # others, by the usual ones
-    synced: bool = True  # whether its disk has to hold what counts as stored
+    shift: int = 0  # offset added to the default ports
+    ports: Mapping[int, int] = field(default_factory=dict)  # overrides: default port -> actual port
+    synced: bool = True  # whether stored data has to be synced to disk
 
     def port(self, usual: int) -> int:
-        """Return where it listens instead of at a port that its database usually has."""
+        """Return the port that this node uses in place of the default port ``usual``."""
         return self.ports.get(usual, usual + self.shift)
 
     @property
     def log(self) -> Path:
-        """Where the programs of this node write what they print."""
+        """The file that receives the output of this node's processes."""
         return self.folder / LOG_FILE
 
     async def run(self, *command: str, given: str = "") -> str:
-        """Run a program on this machine to its end; return what it printed.
+        """Run a command on this host to completion and return its standard output.
 
-        Raises CommandFailed with what it complained of.
+        Raises CommandFailed with the end of its error output.
         """
-        ended = await run_to_end(
+        result = await run_to_end(
             *self.entrance,
             *command,
             given=given,
             folder=self.folder,
             environment=self.environment,
         )
-        if ended.code:
-            words = (ended.complaint or ended.printed).strip()[-WORDS_MAX:]
-            program = next(each for each in command if each not in NOT_ROOT)
-            raise CommandFailed(f"{program} on {self.node}: {words}")
-        return ended.printed
+        if result.code:
+            output = (result.complaint or result.printed).strip()[-WORDS_MAX:]
+            program = next(argument for argument in command if argument not in NOT_ROOT)
+            raise CommandFailed(f"{program} on {self.node}: {output}")
+        return result.printed
 
 
 @dataclass(frozen=True, slots=True)
 class Synced:
-    """When a write is on the disk, as the documentation of a database says."""
+    """When a write reaches the disk, according to the database's documentation."""
 
-    within_s: float  # after it is acknowledged; 0: before
-    setting: str  # that decides it, with its value
+    within_s: float  # maximum delay after the acknowledgement; 0: synced before it
+    setting: str  # the setting that controls this, with its value
     page: str
 
     @property
     def words(self) -> str:
-        """Return a sentence."""
+        """Return the sync policy as a sentence for reports."""
         late = f"{self.within_s:g} s"
         when = (
             f"up to {late} after it is acknowledged, so a power cut takes up to {late} of writes"
@@ -137,13 +137,13 @@ class Synced:
 
 
 def seconds(duration_ns: int) -> str:
-    """Return "0.1 s": a duration as ``Engine.changed`` names it."""
+    """Format a duration for ``Engine.changed``, such as "0.1 s"."""
     return f"{duration_ns / 1e9:g} s"
 
 
 @dataclass(frozen=True, slots=True)
 class Held:
-    """What a key holds: a text that was written, and when, where a clock decides what stays."""
+    """The value stored under a key, with its timestamp if the database uses last-write-wins."""
 
     text: str
     timestamp_ns: int = 0  # Unix time
@@ -152,9 +152,9 @@ class Held:
 async def called_back(
     begin: Callable[[Callable[[Any], None], Callable[[BaseException], None]], object],
 ) -> Any:
-    """Return what a driver answers in a thread of its own.
+    """Await the result that a driver delivers by callback from its own thread.
 
-    ``begin`` asks it, and gets whom to call with the answer and whom with the error.
+    ``begin`` sends the request; it receives a success callback and an error callback.
     """
     loop = asyncio.get_running_loop()
     answer: asyncio.Future[Any] = loop.create_future()
@@ -167,11 +167,11 @@ async def called_back(
 
 
 class Connections:
-    """Connections that do one thing at a time: to each node as many as there is work at once.
+    """A pool of connections per node, each handling one request at a time; it grows on demand.
 
-    A node goes on with its work when nobody waits for the answer any more. So the connection stays
-    with that work until the node answers, and is used again afterwards. To cancel the work would
-    change its result: a write that waits for replicas would show itself without them.
+    A node keeps executing a request after the caller has stopped waiting. The connection therefore
+    stays reserved until the node responds, and is then reused. Cancelling the request would change
+    its result: a write that is waiting for replicas would become visible without them.
     """
 
     def __init__(
@@ -182,7 +182,7 @@ class Connections:
         *,
         most: int,
     ) -> None:
-        """The first three are the driver's; ``most`` is how many may be open to one node."""
+        """The three callbacks wrap the driver; ``most`` limits the connections per node."""
         self._connect = connect
         self._is_closed = is_closed
         self._close = close
@@ -190,13 +190,13 @@ class Connections:
         self._idle: dict[str, list[Any]] = {}  # by node
         self._busy: dict[str, list[Any]] = {}
         self._opening: dict[str, asyncio.Semaphore] = {}
-        self._new: Counter[str] = Counter()  # that are being opened
-        self._tasks: set[asyncio.Task[Any]] = set()  # that open and use them
+        self._new: Counter[str] = Counter()  # connections being opened, by node
+        self._tasks: set[asyncio.Task[Any]] = set()  # tasks that open or use a connection
 
     async def use(self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]) -> _T:
-        """Do ``work`` on a connection that nobody uses, and return its result.
+        """Run ``work`` on an idle connection and return its result.
 
-        Raises Unreachable, as nothing was sent, if there is no such connection.
+        Raises Unreachable if no connection is available, since nothing was sent.
         """
         connection = await self._take(host)
         busy = self._busy.setdefault(host.node, [])
@@ -219,7 +219,7 @@ class Connections:
         return task
 
     async def _take(self, host: Host) -> Any:
-        """Return a connection that nobody uses; one that comes too late is there for the next."""
+        """Return an idle connection; one that opens after a cancellation stays in the pool."""
         while True:
             idle = self._idle.get(host.node, [])
             while idle:
@@ -227,12 +227,12 @@ class Connections:
                     return connection
             try:
                 await asyncio.shield(self._begin(self._open(host)))
-            except Exception as error:  # a driver's
+            except Exception as error:  # any driver error
                 raise Unreachable(host.node) from error
 
     async def _open(self, host: Host) -> None:
-        """Have another connection ready, unless one has become free meanwhile."""
-        # To open many at once keeps a node from its work, and then even more are wanted.
+        """Open another connection, unless one has become idle meanwhile."""
+        # Opening many at once slows the node down, which raises the demand for connections.
         async with self._opening.setdefault(host.node, asyncio.Semaphore(OPENED_AT_ONCE)):
             if self._idle.get(host.node):
                 return
@@ -246,7 +246,7 @@ class Connections:
             self._idle.setdefault(host.node, []).append(connection)
 
     async def idle(self) -> None:
-        """Return when no node has work of ours any more."""
+        """Wait until no request or connection attempt is in flight."""
         while self._tasks:
             await asyncio.wait(self._tasks)
 
@@ -255,66 +255,66 @@ class Connections:
         if node is None:
             for task in self._tasks:
                 task.cancel()
-        for each in {*self._idle, *self._busy} if node is None else {node}:
-            for connection in (*self._idle.pop(each, ()), *self._busy.get(each, ())):
+        for name in {*self._idle, *self._busy} if node is None else {node}:
+            for connection in (*self._idle.pop(name, ()), *self._busy.get(name, ())):
                 self._close(connection)
 
 
-Restart: TypeAlias = Callable[[str], Awaitable[None]]  # of a node, through ``prepare``
+Restart: TypeAlias = Callable[[str], Awaitable[None]]  # restarts a node, including ``prepare``
 
 
 class Engine(ABC):
-    """One cluster of a database. Nothing of a driver is imported before ``connect``.
+    """Adapter for one cluster of a database. It imports no driver before ``connect``.
 
-    Errors: raise those of ``replication.errors`` for what is known, and only for that: NotLeader,
-    QuorumUnreachable, Unreachable and other definite ones say that an operation did not and never
-    will take effect. Let everything else out as the driver raises it: it counts as indefinite.
-    Nothing is tried again here, and drivers are told not to.
+    Raise errors from ``replication.errors`` only when the outcome is known: NotLeader,
+    QuorumUnreachable, Unreachable and the other definite errors mean that an operation did not and
+    never will take effect. Let all other driver errors propagate: they count as indefinite. An
+    engine never retries, and disables its driver's retries.
     """
 
     package: ClassVar[Package]
-    cannot: ClassVar[Mapping[str, str]] = {}  # kind of fault -> why this database cannot take it
-    site: ClassVar["Site | None"] = None  # where a cluster of it runs already
-    accepts: ClassVar[Collection[str]] = ()  # what its driver takes of ``Site.used``
-    failover: str = ""  # who replaces a leader, in a sentence
-    product: ClassVar[str] = ""  # its name without what we add, where the backend's title has both
-    # The setting with which an acknowledged write survives a failover, if that takes one: whoever
-    # attaches a cluster may have it or not.
+    cannot: ClassVar[Mapping[str, str]] = {}  # fault kind -> why this database does not support it
+    site: ClassVar["Site | None"] = None  # set if the cluster is attached
+    accepts: ClassVar[Collection[str]] = ()  # the keys from ``Site.used`` that its driver supports
+    failover: str = ""  # one sentence on how a failed leader is replaced
+    product: ClassVar[str] = ""  # the plain product name, if the backend's title adds to it
+    # The setting, if any, that acknowledged writes need to survive a failover. An attached cluster
+    # may or may not have it enabled.
     durable_with: ClassVar[str] = ""
-    level: str = ""  # of its transactions, where it has several levels: a sentence
-    ends_by: ClassVar[signal.Signals] = signal.SIGTERM  # what asks a node to end by itself
-    ports: ClassVar[Sequence[int]] = ()  # of its nodes for one another, if they can share a machine
-    doors: ClassVar[Sequence[int]] = ()  # the ports of its clients, that of ``url`` first
+    level: str = ""  # one sentence on the isolation level, if the database has several
+    ends_by: ClassVar[signal.Signals] = signal.SIGTERM  # the signal for a graceful shutdown
+    ports: ClassVar[Sequence[int]] = ()  # inter-node ports, if nodes can run without namespaces
+    doors: ClassVar[Sequence[int]] = ()  # client ports; the first is the one in ``url``
     loads: ClassVar[bool] = False  # whether ``renew`` takes a script
-    # What becomes of a client that it does not hear, where that changes something: a sentence.
+    # One sentence on what expires when a client is unreachable, if anything does.
     lapses: ClassVar[str] = ""
-    together: ClassVar[bool] = True  # nodes start at once; else each when the one before answers
-    copies_first: ClassVar[bool] = False  # the others start at once too, when the first one answers
+    together: ClassVar[bool] = True  # start in parallel; else each once the previous one responds
+    copies_first: ClassVar[bool] = False  # start the first node, then all others in parallel
 
     def __init__(self, settings: Any, hosts: Mapping[str, Host]) -> None:
-        """``settings`` are of the backend's type, ``hosts`` of all nodes in order."""
+        """``settings`` has the backend's settings type; ``hosts`` lists all nodes in order."""
         self.settings = settings
         self.hosts = hosts
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        """Yield what decides the figures of a run: a setting, its value, and the one it ships with.
+        """Yield (name, value, default) for each setting that affects the results of a run.
 
-        Name here whatever ``commands`` and ``prepare`` set for the sake of a short run. What is as
-        it ships is left out of reports.
+        Include everything that ``commands`` and ``prepare`` tune for a short run. Reports omit
+        settings that are at their default.
         """
         return ()
 
     def conditions(self, title: str, *, transacting: bool = False, disks: bool = False) -> str:
-        """Return what a reader of the figures has to know of a cluster that we have set up.
+        """Describe the configuration of a cluster that we started, for readers of its results.
 
-        ``disks``: its nodes have disks of their own (``replication.engines.disk``).
+        ``disks``: the nodes use simulated disks (``replication.engines.disk``).
         """
         changed = [
-            f"{name} {value} (default {shipped or 'none'})"
-            for name, value, shipped in self.changed()
-            if value != shipped
+            f"{name} {value} (default {default or 'none'})"
+            for name, value, default in self.changed()
+            if value != default
         ]
-        words = (
+        settings_text = (
             f"Set: {', '.join(changed)}."
             if changed
             else "What decides these figures is at its default."
@@ -322,110 +322,110 @@ class Engine(ABC):
         level = self.level if transacting else ""
         synced = self.synced(self.settings) if disks else None
         syncs = f"{synced.words} {OWN_DISKS}" if synced else OWN_DISKS if disks else ""
-        return " ".join(filter(None, (f"{title}:", self.failover, level, syncs, words)))
+        return " ".join(filter(None, (f"{title}:", self.failover, level, syncs, settings_text)))
 
     @classmethod
     def synced(cls, settings: Any) -> "Synced | None":
-        """Return when a write is on the disk; None where nobody has looked that up."""
+        """Return when a write reaches the disk, or None if that has not been researched."""
         return None
 
     @classmethod
     def replaced_ns(cls, settings: Any) -> int:
-        """Return how long it may take to replace a leader whose machine is lost.
+        """Return how long a failover may take after the leader's machine is lost.
 
-        0: about as long as faults last in scenarios, that is, a few seconds.
+        0 means a few seconds, about as long as faults last in scenarios.
         """
         return 0
 
     # Nodes.
 
     async def prepare(self, host: Host) -> None:  # noqa: B027
-        """Make the files of a node that is about to start, or to start again."""
+        """Create the files of a node before each start or restart."""
 
     @abstractmethod
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        """Return the programs that make a node, the database itself first. They stay in front."""
+        """Return a node's command lines, the database first. They must stay in the foreground."""
 
     @abstractmethod
     async def connect(self, host: Host) -> None:
-        """Connect to a node that was just started; raise anything as long as it does not answer."""
+        """Connect to a node that was just started; raise any exception until it responds."""
 
     def schema(self) -> Sequence[str]:
-        """Return the statements that make its tables, for whoever attaches a cluster."""
+        """Return the statements that create the tables, for users who attach a cluster."""
         return ()
 
     async def form(self) -> None:  # noqa: B027
-        """Make one cluster of nodes that all answer for the first time, and make the tables."""
+        """Form the cluster and create the tables, once all nodes respond for the first time."""
 
     async def move_in(self, host: Host) -> None:  # noqa: B027
-        """Make the table that a cluster of somebody else lacks, if this node is to make it."""
+        """Create the table if an attached cluster lacks it and this node is the one to do so."""
 
     async def forget(self, host: Host, prefix: str) -> None:  # noqa: B027
         """Delete all keys that begin with ``prefix``; raise as ``write`` does."""
 
     def how_to_forget(self, prefix: str) -> str:
-        """Return the command that does the same, for people; "" while ``forget`` can't."""
+        """Return a command with which users can do the same; "" while ``forget`` cannot work."""
         return ""
 
     async def move_out(self, host: Host) -> None:  # noqa: B027
-        """Take away what ``move_in`` has made."""
+        """Remove what ``move_in`` created."""
 
     async def operate(self, restart: Restart) -> None:  # noqa: B027
-        """Do all the time what its operator would do: fail over, where it does not by itself."""
+        """Act as the operator throughout the run: fail over, if the database does not do so."""
 
     async def close(self) -> None:  # noqa: B027
         """Close all connections."""
 
-    # For programs that use it by themselves. It is offered to them once it has a ``url``.
+    # Access by external applications, offered if the engine defines ``url``.
 
     @classmethod
     def url(cls, place: str, name: str) -> str:
-        """Return what they are told: ``place`` is host:port, ``name`` comes from ``renew``."""
+        """Return the connection URL; ``place`` is host:port, ``name`` comes from ``renew``."""
         return ""
 
     async def renew(self, host: Host, script: str) -> str:
-        """Let the leader forget all that programs have written; return the name of what is new.
+        """Erase all application data on the leader; return the name of the fresh database.
 
-        ``script`` says what is to be there at the beginning, in the words of the database. Raises
-        ConfigError if it is wrong.
+        ``script`` creates the initial contents, in the database's own language. Raises ConfigError
+        if it is invalid.
         """
         raise NotImplementedError
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether it answers a request, and is not only a word of its protocol."""
+        """Return whether ``said`` is a response to a request, not just protocol overhead."""
         return True
 
-    # Looking. Asked often, of a node that may be dead: raise anything, and soon.
+    # Monitoring. Called often, possibly for a dead node: fail fast, with any exception.
 
     @abstractmethod
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        """Return its role, and whether it serves; term and leader if there are any."""
+        """Return the node's role and whether it serves requests, plus term and leader if any."""
 
     @abstractmethod
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
-        """Return what this node itself holds of all keys that begin with ``prefix``."""
+        """Return this node's local values for all keys that begin with ``prefix``."""
 
     def owners(self, key: str) -> Sequence[str]:
-        """Return the nodes that are to hold ``key``."""
+        """Return the nodes that should store ``key``."""
         return list(self.hosts)
 
-    # Work, asked of one node. ``level`` is one that the backend offers, or CONSISTENCY_UNSPECIFIED.
+    # Operations on one node. ``level`` is one that the backend offers, or CONSISTENCY_UNSPECIFIED.
 
     @abstractmethod
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> Held | None:
-        """Return what the key holds, None if nothing."""
+        """Return the value of ``key``, or None if it has none."""
 
     @abstractmethod
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        """Let the key hold ``text``; return when the database has acknowledged it."""
+        """Set ``key`` to ``text``; return when the database has acknowledged the write."""
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Let the key hold ``new`` if it holds ``old`` (None: nothing); return whether it did."""
+        """Compare-and-set ``key`` from ``old`` (None: absent) to ``new``; return True if set."""
         try:
             await self.transact(host, Transaction(checks={key: old}, writes={key: new}))
         except Conflict:
@@ -433,9 +433,9 @@ class Engine(ABC):
         return True
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
-        """Do all of it at one moment, or nothing; return what the keys to read hold.
+        """Execute a transaction atomically; return the values of the keys that it reads.
 
-        Only for those whose promises have transactions. Raises Conflict if it was refused because
-        of another one, or of a check.
+        Needed only if the guarantees include transactions. Raises Conflict if it was aborted
+        because of another transaction or a failed check.
         """
         raise NotImplementedError

@@ -1,4 +1,4 @@
-"""A real database that programs outside use, and all that can be done to it."""
+"""A real database cluster for external applications, with commands that inject faults."""
 
 import asyncio
 import socket
@@ -25,14 +25,14 @@ from replication.tasks import even_if_one_fails
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 FOLLOWER = "follower"
-CLIENTS = "clients"  # struck, it is the way between all programs outside and all nodes
-UPDATE_S = 0.02  # how often doors are opened and shut by what the nodes are
+CLIENTS = "clients"  # fault target: the links between all applications and all nodes
+UPDATE_S = 0.02  # how often listeners are opened or closed to match the nodes' state
 HEAL_S = 90.0
 POLL_S = 0.02
 
 
 class _Answers:
-    """Takes the answer to one attempt."""
+    """Receives the result of one attempt."""
 
     def __init__(self) -> None:
         loop = asyncio.get_running_loop()
@@ -43,7 +43,7 @@ class _Answers:
 
 
 class Exposed:
-    """One cluster, its doors, and what can be done to them. Needs a running loop."""
+    """A cluster, its client proxy and its fault commands. Needs a running event loop."""
 
     def __init__(self, order: Order) -> None:
         backend = load_backend(order.backend)
@@ -61,31 +61,31 @@ class Exposed:
             order.nodes, choice, Path(order.folder), Random(0), order.street, synced=False
         )
         self._story = Story(self._system.clock.now_ns, backend.engine.lapses)
-        self._lost = ""  # a leader that was struck, until another one leads
+        self._lost = ""  # a leader affected by a fault, until another node leads
         self._cut: list[str] = []
         self._striking = asyncio.Lock()
         self._healings = 0
-        self._serves = False  # and has what stands here
+        self._serves = False  # once True, the two attributes below are set
         self._doors: Doors
         self._work: Work
 
     async def start(self) -> None:
-        """Start the database; return when its doors are open."""
+        """Start the database; return when the client proxy accepts connections."""
         await self._system.start()
         engine = self._system.engine
-        doors = [
+        listeners = [
             Door(
-                socket.socket(fileno=each.descriptor),
-                each.port,
-                each.node,
-                has_data=each.port == self._order.doors[0].port,
+                socket.socket(fileno=listener.descriptor),
+                listener.port,
+                listener.node,
+                has_data=listener.port == self._order.doors[0].port,
             )
-            for each in self._order.doors
+            for listener in self._order.doors
         ]
         addresses = {node: host.binds for node, host in engine.hosts.items()}
         self._work = Work(engine, "", self._system.is_up, contexts=False, shared=True)
         self._doors = Doors(
-            doors,
+            listeners,
             self._system,
             addresses,
             self._story,
@@ -96,7 +96,7 @@ class Exposed:
         await self._settle()
 
     async def update(self) -> None:
-        """Keep up with who leads, for ever."""
+        """Track leader changes and node failures until cancelled."""
         while True:
             self._story.leads(self._leader())
             while self._system.failures:
@@ -105,7 +105,7 @@ class Exposed:
             await asyncio.sleep(UPDATE_S)
 
     def _leader(self) -> str:
-        """Return who was last seen to lead, of those that run; "" if nobody does."""
+        """Return the running node seen as leader in the highest term, or "" if there is none."""
         leading = [
             (seen.term, node)
             for node, seen in self._system.roles.items()
@@ -114,10 +114,10 @@ class Exposed:
         return max(leading)[1] if leading else ""
 
     async def _settle(self) -> None:
-        """Wait until all serve and follow one leader, and take it down before anybody comes."""
+        """Wait until all nodes are ready with one leader; record it before clients connect."""
         await self._system.until_whole()
-        found = await self._system.statuses(self._nodes)
-        for node, status in found.items():
+        statuses = await self._system.statuses(self._nodes)
+        for node, status in statuses.items():
             self._system.roles[node] = event_pb2.RoleChanged(
                 role=status.role, term=status.term, leader=status.leader
             )
@@ -129,10 +129,10 @@ class Exposed:
             await self._doors.close()
         await self._system.stop()
 
-    # What is asked of it.
+    # Commands.
 
     async def answer(self, asked: Asked) -> object:
-        """Do one thing and return what is to be said of it."""
+        """Execute one command and return its reply."""
         if asked.do == "status":
             return await self._status()
         if asked.do == "operate":
@@ -145,14 +145,14 @@ class Exposed:
             return await self._COMMANDS[asked.do](self, asked)
 
     async def _status(self) -> dict[str, bytes]:
-        found = await self._system.statuses(self._nodes)
+        statuses = await self._system.statuses(self._nodes)
         return {
             node: control_pb2.StatusResponse(status=status).SerializeToString()
-            for node, status in found.items()
+            for node, status in statuses.items()
         }
 
     async def _operate(self, asked: Asked) -> bytes:
-        """Read or write a key at one node, as any program would."""
+        """Read or write a key on one node, as an application would."""
         operation = storage_pb2.PipelineOperation.FromString(asked.operation)
         request = getattr(operation, str(operation.WhichOneof("request")))
         timeout_ns = operation.timeout_ms * MILLISECOND_NS
@@ -166,27 +166,27 @@ class Exposed:
         return answer.SerializeToString()
 
     def _resolve(self, names: Iterable[str]) -> list[str]:
-        """Return the nodes that are meant; raise ConfigError with all unknown names."""
-        found: list[str] = []
+        """Resolve node names and roles to nodes; raise ConfigError with all that don't resolve."""
+        resolved: list[str] = []
         problems = []
         leader = self._story.leader
         followers = [node for node in self._nodes if node != leader and self._system.is_up(node)]
         for name in names:
-            left = [node for node in followers if node not in found]
+            candidates = [node for node in followers if node not in resolved]
             if name == LEADER and not leader:
                 why = "nobody leads now" if self._has_leader else f"{self._title} has no leader"
                 problems.append(f"{why}; there is {', '.join(self._nodes)}")
-            elif name == FOLLOWER and not left:
+            elif name == FOLLOWER and not candidates:
                 problems.append("nobody follows now")
             elif name in (LEADER, FOLLOWER):
-                found.append(leader if name == LEADER else left[-1])
+                resolved.append(leader if name == LEADER else candidates[-1])
             elif name in self._nodes:
-                found.append(name)
+                resolved.append(name)
             else:
                 problems.append(f"no node {name!r}; there is {', '.join(self._nodes)}")
         if problems:
             raise ConfigError(problems)
-        return list(dict.fromkeys(found))
+        return list(dict.fromkeys(resolved))
 
     async def _kill(self, asked: Asked) -> object:
         if not asked.at:
@@ -195,13 +195,13 @@ class Exposed:
         if len(asked.nodes) != 1:
             raise ConfigError([f"one node is killed at {asked.at}, not {len(asked.nodes)}"])
         (name,) = asked.nodes
-        if name != LEADER or not self._has_leader:  # who leads may change until then
+        if name != LEADER or not self._has_leader:  # the leader is resolved when it fires
             [name] = self._resolve([name])
         healings = self._healings
 
         async def spring(node: str) -> None:
             async with self._striking:
-                if healings != self._healings:  # it comes too late
+                if healings != self._healings:  # a heal has cancelled this trigger
                     return
                 moment = f"when it had done {asked.at} and your program had not heard of it"
                 await self._strike([node], self._system.kill, "was killed", moment)
@@ -224,7 +224,7 @@ class Exposed:
         how: str,
         moment: str = "",
     ) -> list[str]:
-        """Do something to nodes, and look whether it was done."""
+        """Inject a fault into ``nodes``; raise NodeFailed unless it took effect."""
         down = [f"{node} does not run" for node in nodes if not self._system.is_running(node)]
         if down:
             raise ConfigError(down)
@@ -240,7 +240,7 @@ class Exposed:
         return lines
 
     def _about(self, node: str, how: str, moment: str = "") -> None:
-        """Note that something is about to befall a node, which may be the leader."""
+        """Record that a fault is about to affect a node, which may be the leader."""
         self._story.strikes(node, how, moment)
         if node == self._story.leader:
             self._lost = node
@@ -299,7 +299,7 @@ class Exposed:
         self._story.note(f"{node} runs again")
 
     async def _heal(self, _: Asked) -> object:
-        """Undo everything; return when all follow one leader."""
+        """Undo all faults; return when all nodes follow one leader."""
         missed = self._doors.disarm()
         self._healings += 1
         self._doors.heal()
@@ -312,19 +312,19 @@ class Exposed:
                     await self._set_cut([])
                     lines.append("no links are cut")
                 lines += await self._go_on(self._nodes)
-                while down := [each for each in self._nodes if not self._system.is_running(each)]:
-                    back = await asyncio.gather(
+                while down := [node for node in self._nodes if not self._system.is_running(node)]:
+                    results = await asyncio.gather(
                         *map(self._bring_back, down), return_exceptions=True
                     )
-                    for node, problem in zip(down, back, strict=True):
+                    for node, problem in zip(down, results, strict=True):
                         if problem is None:
                             lines.append(f"{node} runs again")
-                        else:  # whom it follows may be away too
+                        else:  # its leader may be down too
                             self._system.waits_for = str(problem)
                 await self._settle()
         except TimeoutError:
-            words = f"it is not whole after {HEAL_S:g} s: {self._system.waits_for}"
-            raise NodeFailed("", words) from None
+            message = f"it is not whole after {HEAL_S:g} s: {self._system.waits_for}"
+            raise NodeFailed("", message) from None
         if lines:
             self._story.note("all serve again")
         if missed is not None:
@@ -334,21 +334,23 @@ class Exposed:
         return lines
 
     async def _until_replaced(self) -> None:
-        """Wait until another node leads, if one can: else it would be chance who does.
+        """Wait for a failover, if one is possible, so that the next leader is not down to timing.
 
-        One that comes back too early is the leader again, and the program notices little.
+        A leader that comes back too early leads again, and the application notices little.
         """
         lost, self._lost = self._lost, ""
-        left = [each for each in self._nodes if self._system.is_up(each) and each not in self._cut]
-        # It may have come back before, and lead.
-        if not lost or lost in left or len(left) <= len(self._nodes) // 2:
+        available = [
+            node for node in self._nodes if self._system.is_up(node) and node not in self._cut
+        ]
+        # The old leader may already be back, and leading.
+        if not lost or lost in available or len(available) <= len(self._nodes) // 2:
             return
         while self._leader() in ("", lost):
             self._system.waits_for = f"nobody has taken over from {lost}"
             await asyncio.sleep(POLL_S)
 
     async def _renew(self, asked: Asked) -> object:
-        """Be as new for the next test: all serve, and nothing is stored."""
+        """Reset the cluster for the next test: heal all faults and erase the data."""
         engine = self._system.engine
         if asked.script and not engine.loads:
             raise ConfigError([f"load: {self._title} takes no file"])

@@ -1,4 +1,4 @@
-"""Java, for the databases that run in it: which version a machine has, and whom it trusts."""
+"""Java support for databases that need it: version detection and the trust store."""
 
 import hashlib
 import os
@@ -12,25 +12,26 @@ from pathlib import Path
 from typing import Final
 
 AUTHORITIES: Final = Path("/etc/ssl/certs/ca-certificates.crt")  # of Debian's ca-certificates
-UNPACKED: Final = "usr/share/ca-certificates/*/*.crt"  # the same, where that is not installed
+# The same certificates, in an unpacked package.
+UNPACKED: Final = "usr/share/ca-certificates/*/*.crt"
 PASSWORD: Final = "changeit"
 
 
 @cache
 def version(program: str) -> int:
-    """Return the version of the Java that ``program`` starts, as 17; 0 if it tells none."""
+    """Return the major Java version of ``program``, such as 17; 0 if it reports none."""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             [program, "-version"], stdin=subprocess.DEVNULL, capture_output=True, text=True
         )
     except OSError:
         return 0
-    found = re.search(r'version "(\d+)', done.stderr)
-    return int(found[1]) if found else 0
+    match = re.search(r'version "(\d+)', result.stderr)
+    return int(match[1]) if match else 0
 
 
 def path_with(oldest: int, newest: int, path: str) -> str | None:
-    """Return ``path`` with a Java between two versions in front; None if it leads to none."""
+    """Return ``path`` with the folder of a Java in the version range first; None if it has none."""
     for folder in path.split(os.pathsep):
         program = shutil.which("java", path=folder)
         if program is not None and oldest <= version(program) <= newest:
@@ -39,15 +40,15 @@ def path_with(oldest: int, newest: int, path: str) -> str | None:
 
 
 def write_authorities(path: Path, packages: Path) -> None:
-    """Write whom this machine trusts, or what is unpacked in ``packages``, as Java reads it.
+    """Write the system's CA certificates, or those unpacked in ``packages``, as a trust store.
 
-    That is a JKS file. A Debian package would write it too, but has to be installed for it.
+    The format is JKS. A Debian package would also write this file, but only when installed.
     """
     files = [AUTHORITIES] if AUTHORITIES.is_file() else sorted(packages.glob(UNPACKED))
-    told = "".join(each.read_text() for each in files)
-    found = re.findall("-----BEGIN.*?-----END CERTIFICATE-----", told, re.DOTALL)
-    data = struct.pack(">III", 0xFEEDFEED, 2, len(found))
-    for number, text in enumerate(found):
+    pem = "".join(file.read_text() for file in files)
+    certificates = re.findall("-----BEGIN.*?-----END CERTIFICATE-----", pem, re.DOTALL)
+    data = struct.pack(">III", 0xFEEDFEED, 2, len(certificates))
+    for number, text in enumerate(certificates):
         certificate = ssl.PEM_cert_to_DER_cert(text)
         data += struct.pack(">I", 2) + _utf(str(number)) + struct.pack(">Q", 0)
         data += _utf("X.509") + struct.pack(">I", len(certificate)) + certificate

@@ -1,9 +1,9 @@
-"""The process that keeps a real database for programs outside, and strikes it when told to.
+"""The cluster daemon: runs a real database for applications, and injects faults on command.
 
-``python -m replication.engines.keeper ORDER`` is started by ``replication.engines.kept``. It prints
-a line once the database serves, or why it does not. Then it takes commands at a socket in its
-folder: one line of JSON each, answered by one line. It ends when it is asked to (SIGTERM), or with
-the process that ``Order.lifeline`` names.
+``replication.engines.kept`` starts it as ``python -m replication.engines.keeper ORDER``. It prints
+one line when the database is ready or has failed to start. It then accepts commands on a socket in
+its folder: one line of JSON each, answered by one line. It exits on SIGTERM, or when the process
+that ``Order.lifeline`` refers to exits.
 """
 
 import asyncio
@@ -24,14 +24,14 @@ from replication.engines.exposed import Exposed
 from replication.engines.orders import Asked, Order
 from replication.errors import ConfigError, ReplicationError
 
-COMMAND_BYTES_MAX = 1 << 30  # it may have the schema of a database
-FILES_MAX = 1 << 16  # two for each client; MariaDB has a table for as many as it may open
+COMMAND_BYTES_MAX = 1 << 30  # a command may contain a database schema
+FILES_MAX = 1 << 16  # two per client; bounded because MariaDB sizes a table by this limit
 
 
 async def _serve(
     cluster: Exposed, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
 ) -> None:
-    """Take one command and answer it."""
+    """Read one command and send its reply."""
     with contextlib.suppress(ConnectionError), contextlib.closing(writer):
         line = await reader.readline()
         if not line:
@@ -43,7 +43,7 @@ async def _serve(
             answer = {"refused": error.problems}
         except ReplicationError as error:
             answer = {"error": str(error)}
-        except Exception as error:  # a driver's
+        except Exception as error:  # any driver error
             logging.exception("it failed to do %s", line)
             answer = {"error": f"{type(error).__name__}: {error}"}
         writer.write(msgspec.json.encode(answer) + b"\n")
@@ -51,7 +51,7 @@ async def _serve(
 
 
 async def keep(order: Order, tell: Callable[[dict[str, object]], None]) -> None:
-    """Keep a cluster until it is to end. ``tell`` gets one answer: that it serves, or why not."""
+    """Run a cluster until shutdown. ``tell`` is called once it is ready; errors are raised."""
     loop = asyncio.get_running_loop()
     ended = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
@@ -84,25 +84,25 @@ async def keep(order: Order, tell: Callable[[dict[str, object]], None]) -> None:
         await asyncio.wait((updating, ending), return_when=asyncio.FIRST_COMPLETED)
         server.close()
         if updating.done():
-            updating.result()  # a mistake of ours ends it
+            updating.result()  # re-raises a bug of ours, which ends the daemon
         updating.cancel()
     finally:
         await cluster.stop()
 
 
 def main() -> int:
-    """Be the keeper; return the exit code."""
+    """Run the daemon; return its exit code."""
     logging.basicConfig(level=logging.WARNING, format="%(asctime)s %(message)s")
-    _, most = resource.getrlimit(resource.RLIMIT_NOFILE)
-    resource.setrlimit(resource.RLIMIT_NOFILE, (min(most, FILES_MAX), most))
+    _, hard_limit = resource.getrlimit(resource.RLIMIT_NOFILE)
+    resource.setrlimit(resource.RLIMIT_NOFILE, (min(hard_limit, FILES_MAX), hard_limit))
     order = msgspec.json.decode(sys.argv[1], type=Order)
-    told = os.dup(sys.stdout.fileno())
-    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # what a driver prints is for people
+    reply_fd = os.dup(sys.stdout.fileno())
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # keep driver output out of the protocol
 
     def tell(answer: dict[str, object]) -> None:
-        with contextlib.suppress(BrokenPipeError):  # nobody waits any more
-            os.write(told, msgspec.json.encode(answer) + b"\n")
-        os.close(told)
+        with contextlib.suppress(BrokenPipeError):  # the parent has stopped waiting
+            os.write(reply_fd, msgspec.json.encode(answer) + b"\n")
+        os.close(reply_fd)
 
     try:
         uvloop.run(keep(order, tell))
@@ -111,7 +111,7 @@ def main() -> int:
     except ReplicationError as error:
         tell({"error": str(error)})
     finally:
-        if order.lifeline is not None:  # nobody comes back for it
+        if order.lifeline is not None:  # the folder is temporary
             shutil.rmtree(order.folder, ignore_errors=True)
     return 0
 

@@ -1,7 +1,7 @@
-"""Databases that programs outside use: started, told what to do, and stopped.
+"""Client of the cluster daemon: starts, controls and stops databases for applications.
 
-A keeper has the cluster (``replication.engines.keeper``). Any process of this machine can speak
-with it, by the folder of the cluster.
+The daemon (``replication.engines.keeper``) owns the cluster. Other processes on this machine reach
+it through a socket in the cluster's folder.
 """
 
 import contextlib
@@ -35,35 +35,35 @@ from replication.system import NodeFailed
 
 SOCKET_FILE = "keeper"
 LOG_FILE = "keeper.log"
-LEADER_HOUSE = 100  # where the leader is reached, whoever it is
-NODES_MAX = 9  # that share a machine without being in each other's way
-START_TIMEOUT_S = 300.0  # each database gives up before, and says what is missing
-PREFIX = "replication-"  # of folders that belong to no cluster that is up
+LEADER_HOUSE = 100  # host number of the address that forwards to the current leader
+NODES_MAX = 9  # limit for nodes that share a machine without interfering
+START_TIMEOUT_S = 300.0  # longer than each database's own timeout, whose error says more
+PREFIX = "replication-"  # of temporary cluster folders
 
 
 @dataclass(frozen=True, slots=True)
 class Kept:
-    """A cluster that is up, as its starter has it."""
+    """A handle on a running cluster, held by the process that started it."""
 
     folder: Path
     engine: type[Engine]
-    hosts: Mapping[str, str]  # where programs reach each node, and LEADER
-    ports: Sequence[int]  # at which, as in ``Engine.doors``
-    started: int  # the process that was started, and has the keeper as a child or is it
+    hosts: Mapping[str, str]  # address for applications, by node and for LEADER
+    ports: Sequence[int]  # client ports, in the order of ``Engine.doors``
+    started: int  # pid of the spawned process: the daemon or its parent
 
     @property
     def pid(self) -> int:
-        """The process id of the keeper; once it has ended, that of our own child."""
-        found = [*descendants(self.started)]
-        return found[1] if namespaces() and len(found) > 1 else self.started
+        """The daemon's process id; after it has exited, that of the spawned process."""
+        pids = [*descendants(self.started)]
+        return pids[1] if namespaces() and len(pids) > 1 else self.started
 
     def url(self, node: str = LEADER, name: str = "") -> str:
-        """Return what programs are told to reach a node, or whoever leads."""
+        """Return the connection URL of a node, by default the current leader."""
         return self.engine.url(f"{self.hosts[node]}:{self.ports[0]}", name)
 
 
 def usable(name: str, nodes: int) -> Backend:
-    """Return a database that programs can use; raise ConfigError with all that is in the way."""
+    """Return a backend that applications can use here; raise ConfigError with all problems."""
     backend = load_backend(name)
     if backend.engine is None or backend.engine.site is not None:
         raise ConfigError([f'"{name}" is no database that can be started'])
@@ -77,31 +77,31 @@ def usable(name: str, nodes: int) -> Backend:
 
 
 def start(name: str, nodes: int, settings: Mapping[str, Any], folder: Path | None = None) -> Kept:
-    """Start a database of ``nodes`` nodes; return when it serves.
+    """Start a database cluster of ``nodes`` nodes; return when it is ready.
 
-    Without a folder it gets one of its own, and ends with this process at the latest.
+    Without ``folder``, it gets a temporary one and stops when this process exits, at the latest.
     """
     backend = usable(name, nodes)
     assert backend.engine is not None, "it is a real database"
     names = [f"n{number}" for number in range(1, nodes + 1)]
-    with ExitStack() as ours:
+    with ExitStack() as stack:
         lifeline = None
         if folder is None:
             _clear()
             folder = Path(tempfile.mkdtemp(prefix=PREFIX))
             lifeline = os.pidfd_open(os.getpid())
-            ours.callback(os.close, lifeline)
-        commands = ours.enter_context(_commands(folder))
-        street, claim = take(sorted({*backend.engine.ports, *backend.engine.doors}))
-        ours.enter_context(claim)
+            stack.callback(os.close, lifeline)
+        commands = stack.enter_context(_commands(folder))
+        block, claim = take(sorted({*backend.engine.ports, *backend.engine.doors}))
+        stack.enter_context(claim)
         hosts = {
-            node: street.address(house, TOLD if namespaces() else DOOR)
-            for house, node in enumerate(names, 1)
+            node: block.address(number, TOLD if namespaces() else DOOR)
+            for number, node in enumerate(names, 1)
         }
-        hosts[LEADER] = street.address(LEADER_HOUSE)
-        ports = [port + street.shift for port in backend.engine.doors]
-        doors = [
-            (ours.enter_context(listening(host, port)), port, node)
+        hosts[LEADER] = block.address(LEADER_HOUSE)
+        ports = [port + block.shift for port in backend.engine.doors]
+        listeners = [
+            (stack.enter_context(listening(host, port)), port, node)
             for node, host in hosts.items()
             for port in ports
         ]
@@ -110,19 +110,19 @@ def start(name: str, nodes: int, settings: Mapping[str, Any], folder: Path | Non
             nodes=names,
             settings=dict(settings),
             folder=str(folder),
-            street=street,
-            doors=[DoorAt(each.fileno(), port, node) for each, port, node in doors],
+            street=block,
+            doors=[DoorAt(sock.fileno(), port, node) for sock, port, node in listeners],
             commands=commands.fileno(),
             lifeline=lifeline,
         )
-        given = [claim, commands, *(each for each, _, _ in doors)]
-        handed = [each.fileno() for each in given] + ([] if lifeline is None else [lifeline])
-        started = _start_keeper(order, handed)
+        sockets = [claim, commands, *(sock for sock, _, _ in listeners)]
+        descriptors = [sock.fileno() for sock in sockets] + ([] if lifeline is None else [lifeline])
+        started = _start_keeper(order, descriptors)
     return Kept(folder, backend.engine, hosts, ports, started)
 
 
 def _start_keeper(order: Order, handed: Sequence[int]) -> int:
-    """Start the keeper with some file descriptors; return the process once the cluster serves."""
+    """Spawn the daemon with the descriptors ``handed``; return the pid when it is ready."""
     folder = Path(order.folder)
     log = folder / LOG_FILE
     reader, writer = os.pipe()
@@ -142,20 +142,20 @@ def _start_keeper(order: Order, handed: Sequence[int]) -> int:
                 (os.POSIX_SPAWN_OPEN, 0, os.devnull, os.O_RDONLY, 0),
                 (os.POSIX_SPAWN_DUP2, writer, 1),
                 (os.POSIX_SPAWN_OPEN, 2, str(log), os.O_WRONLY | os.O_CREAT | os.O_APPEND, 0o600),
-                *((os.POSIX_SPAWN_DUP2, each, each) for each in handed),
+                *((os.POSIX_SPAWN_DUP2, descriptor, descriptor) for descriptor in handed),
             ],
-            setsid=True,  # Ctrl-C in the terminal is not for it
+            setsid=True,  # Ctrl-C in the terminal must not reach the daemon
         )
     finally:
         os.close(writer)
     try:
-        with open(reader, "rb") as said:
-            ready, _, _ = select.select([said], [], [], START_TIMEOUT_S)
-            line = said.readline() if ready else b""
+        with open(reader, "rb") as pipe:
+            ready, _, _ = select.select([pipe], [], [], START_TIMEOUT_S)
+            line = pipe.readline() if ready else b""
         if line:
             _result(line)
             return started
-        tail = "".join(f"\n    {each}" for each in log.read_text().splitlines()[-5:])
+        tail = "".join(f"\n    {log_line}" for log_line in log.read_text().splitlines()[-5:])
         raise NodeFailed("", f"{order.backend} did not start{tail}")
     except BaseException:
         end(started)
@@ -165,8 +165,8 @@ def _start_keeper(order: Order, handed: Sequence[int]) -> int:
 
 
 def end(started: int) -> None:
-    """End a keeper at once, and with it the whole cluster."""
-    for pid in [*descendants(started)][:2]:  # what makes its namespaces, and itself
+    """Kill a daemon, and with it the whole cluster."""
+    for pid in [*descendants(started)][:2]:  # the ``unshare`` wrapper and the daemon
         with contextlib.suppress(ProcessLookupError):
             os.kill(pid, signal.SIGKILL)
     with contextlib.suppress(ChildProcessError):
@@ -174,43 +174,43 @@ def end(started: int) -> None:
 
 
 def stop(kept: Kept) -> None:
-    """Stop a cluster that is for this process, and return when nothing of it is left."""
+    """Stop a cluster that this process owns; return when it is completely removed."""
     with contextlib.suppress(ProcessLookupError):
         os.kill(kept.pid, signal.SIGTERM)
     with contextlib.suppress(ChildProcessError):
         os.waitpid(kept.started, 0)
-    # The keeper does it too, unless it was killed.
+    # The daemon also removes the folder, unless it was killed.
     shutil.rmtree(kept.folder, ignore_errors=True)
 
 
-# Speaking with a keeper.
+# The daemon's control socket.
 
 
 @contextlib.contextmanager
 def _address(folder: Path) -> Iterator[str]:
-    """Yield the address of the socket in a folder: a whole path may be too long for one."""
-    place = os.open(folder, os.O_PATH | os.O_DIRECTORY)
+    """Yield a short path to the folder's socket: the full path may be too long for AF_UNIX."""
+    descriptor = os.open(folder, os.O_PATH | os.O_DIRECTORY)
     try:
-        yield f"/proc/self/fd/{place}/{SOCKET_FILE}"
+        yield f"/proc/self/fd/{descriptor}/{SOCKET_FILE}"
     finally:
-        os.close(place)
+        os.close(descriptor)
 
 
 def _commands(folder: Path) -> socket.socket:
-    """Return the socket at which the keeper of a folder takes commands."""
+    """Create the listening control socket for the daemon of ``folder``."""
     new = folder / f"{SOCKET_FILE}.new"
     new.unlink(missing_ok=True)
-    end = socket.socket(socket.AF_UNIX)
+    sock = socket.socket(socket.AF_UNIX)
     with _address(folder) as address:
-        end.bind(f"{address}.new")
+        sock.bind(f"{address}.new")
     new.chmod(0o600)
-    end.listen()
-    new.rename(folder / SOCKET_FILE)  # now that it answers: see ``_clear``
-    return end
+    sock.listen()
+    new.rename(folder / SOCKET_FILE)  # only once it is listening: see ``_clear``
+    return sock
 
 
 def ask(folder: Path, do: str, nodes: Sequence[str] = (), **more: Any) -> Any:
-    """Let the keeper of a cluster do something (``Asked``); return what it says, or raise that."""
+    """Send a command (``Asked``) to a cluster's daemon; return its reply or raise its error."""
     with socket.socket(socket.AF_UNIX) as link:
         try:
             with _address(folder) as address:
@@ -226,7 +226,7 @@ def ask(folder: Path, do: str, nodes: Sequence[str] = (), **more: Any) -> Any:
 
 
 def raw(text: str) -> bytes:
-    """Return bytes that a keeper has answered."""
+    """Decode bytes from a daemon's reply, where they are base64."""
     return msgspec.convert(text, bytes)
 
 
@@ -240,7 +240,7 @@ def _result(line: bytes) -> Any:
 
 
 def _clear() -> None:
-    """Remove the folders of clusters that ended without being able to do so."""
+    """Remove temporary folders left by daemons that exited without cleaning up."""
     for folder in Path(tempfile.gettempdir()).glob(f"{PREFIX}*"):
         with socket.socket(socket.AF_UNIX) as link:
             try:
@@ -248,5 +248,5 @@ def _clear() -> None:
                     link.connect(address)
             except ConnectionRefusedError:
                 shutil.rmtree(folder, ignore_errors=True)
-            except OSError:  # it belongs to somebody else, is about to start, or is gone
+            except OSError:  # it belongs to another user, is about to start, or is gone
                 continue

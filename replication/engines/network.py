@@ -1,12 +1,11 @@
-"""One machine a node, without root: network namespaces, and a cable between any two of them.
+"""A virtual network without root: a namespace per node, and a veth pair between any two.
 
-Where a machine refuses namespaces, nodes run side by side on it (``proxy``).
+Where namespaces are unavailable, nodes share the host's network instead (``proxy``).
 
-Every node has an address and all ports of its own. Each pair is joined by a pair of virtual cards,
-and so is the runner with every node: it reaches one that is cut off from its peers. The hardware
-address at the far end of each cable is told, not asked for: to cut one direction, a wrong one is
-told, and whatever is sent falls silently, as in a broken network. The kernel counts what was sent
-meanwhile.
+Every node has its own address and port range. The runner also has a veth pair to every node, so it
+can reach a node that is partitioned from its peers. Neighbour entries are static instead of
+resolved by ARP. To block one direction, the entry gets a wrong MAC address, so packets are dropped
+silently, as in a real network failure. The kernel counts the packets sent meanwhile.
 """
 
 import asyncio
@@ -31,17 +30,17 @@ from replication.tasks import even_if_one_fails
 
 RUNNER: Final = "runner"
 RUNNER_NUMBER: Final = 254
-# Addresses in 127/8 are those of a machine itself, unless it is told otherwise.
+# The kernel treats all of 127/8 as local unless this route is deleted.
 ELSEWHERE = "route del local 127.0.0.0/8 dev lo table local"
 LET_OUT = ("sh", "-c", "echo 1 > /proc/sys/net/ipv4/conf/all/route_localnet")
-# In it a process has a network, processes and mounts of its own, and may change them.
+# Command prefix that gives a process its own network, PID and mount namespaces to administer.
 APART = (
     *("unshare", "--user", "--map-root-user", "--net", "--pid", "--mount"),
     *("--fork", "--kill-child", "--mount-proc"),
 )
-# Where there are none, root lets another user do it, who may do the same to files: some databases
-# refuse to be root. Without the secure bit access(2) says that he may not, and PostgreSQL asks that
-# of its own programs, which may be in /root/.cache.
+# Without namespaces, root switches to another user, since some databases refuse to run as root, but
+# keeps its file capabilities. Without the secure bit, access(2) ignores those capabilities, and
+# PostgreSQL calls it on its own programs, which may be in /root/.cache.
 FILES = "+dac_override,+fowner"
 UNPRIVILEGED = (
     *("setpriv", "--reuid=1000", "--regid=1000", "--clear-groups"),
@@ -53,12 +52,12 @@ TOOLS = {"ip": "iproute2", "unshare": "util-linux", "nsenter": "util-linux"}  # 
 
 @cache
 def namespaces() -> bool:
-    """Return whether this machine lets anybody have namespaces."""
+    """Return whether this machine allows unprivileged namespaces."""
     return _works(*APART, "ip", "link", "set", "lo", "up")
 
 
 def apart() -> tuple[str, ...]:
-    """Return what stands before a run with databases."""
+    """Return the command prefix for a process that runs databases."""
     if namespaces():
         return APART
     return UNPRIVILEGED if os.geteuid() == 0 and _works(*UNPRIVILEGED, "true") else ()
@@ -66,26 +65,26 @@ def apart() -> tuple[str, ...]:
 
 @cache
 def delays() -> bool:
-    """Return whether the kernel can delay what is sent (netem)."""
+    """Return whether the kernel can delay packets (netem)."""
     netem = ("tc", "qdisc", "add", "dev", "lo", "root", "netem", "delay", "1ms")
     return namespaces() and _works(*APART, *netem)
 
 
 def _works(*command: str) -> bool:
     try:
-        done = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
+        result = subprocess.run(command, stdin=subprocess.DEVNULL, capture_output=True, check=False)
     except OSError:
         return False
-    return not done.returncode
+    return not result.returncode
 
 
 class Addresses:
-    """The network of a cluster that runs already: it stays as it is."""
+    """The network of an attached cluster, which this class never changes."""
 
     pid = None
 
     def __init__(self, addresses: Mapping[str, str]) -> None:
-        """``addresses`` are those of the nodes."""
+        """``addresses`` maps each node to its address."""
         self._addresses = addresses
 
     def address(self, node: str) -> str:
@@ -95,84 +94,84 @@ class Addresses:
     binds = address
 
     def entrance(self, node: str) -> tuple[str, ...]:
-        """Return that commands run on this machine."""
+        """Return an empty prefix: commands run on this machine."""
         return ()
 
     async def start(self) -> None:
-        """It is there."""
+        """Do nothing: the network already exists."""
 
     async def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Only those for links of clients get here, and they are no matter of it."""
+        """Do nothing: an attached cluster's link faults are injected elsewhere."""
 
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return that nothing befell it."""
+        """Return zero affected packets for every link."""
         return dict.fromkeys(links, 0)
 
     async def stop(self) -> None:
-        """It stays."""
+        """Do nothing: the network outlives the run."""
 
 
 class Network:
-    """The machines of one cluster. Whoever makes it runs in namespaces (``APART``)."""
+    """The network namespaces of one cluster. The calling process must run under ``APART``."""
 
-    pid = None  # the kernel does it
+    pid = None  # no helper process: the kernel forwards the packets
 
     def __init__(self, nodes: Sequence[str], folder: Path, street: Street | None = None) -> None:
-        """Make it, without starting anything. ``folder`` is for files.
+        """Start nothing yet. ``folder`` holds temporary files.
 
-        With a ``street`` the nodes have the addresses at which programs outside reach them.
+        With an address block (``street``), nodes have the addresses that external applications use.
         """
         self._street = street
         self._hosts = folder / "hosts"
         self._numbers = {node: number for number, node in enumerate(nodes, 1)}
         self._numbers[RUNNER] = RUNNER_NUMBER
-        self._holders: dict[str, asyncio.subprocess.Process] = {}  # each keeps its machine there
-        self._faults: dict[tuple[str, ...], Fault] = {}  # in force, by link
-        self._queues: set[Link] = set()  # the links on which there ever was a delay
-        # By verb and link:
-        self._begun: dict[tuple[str, Link], int] = {}  # what was counted when a fault began
-        self._struck: dict[tuple[str, Link], int] = {}  # by faults that are over
+        self._holders: dict[str, asyncio.subprocess.Process] = {}  # one holds each namespace open
+        self._faults: dict[tuple[str, ...], Fault] = {}  # active faults, by link
+        self._queues: set[Link] = set()  # links that have ever had a delay
+        # Packet counts by effect ("dropped" or "delayed") and link:
+        self._begun: dict[tuple[str, Link], int] = {}  # when the active fault began
+        self._struck: dict[tuple[str, Link], int] = {}  # affected by faults that have ended
 
     def address(self, node: str) -> str:
-        """Return the address at which everybody reaches ``node``."""
+        """Return the address at which peers and clients reach ``node``."""
         number = self._numbers[node]
         return f"10.77.0.{number}" if self._street is None else self._street.address(number)
 
     binds = address
 
     def entrance(self, node: str) -> tuple[str, ...]:
-        """Return what stands before a command that is to run on the machine of ``node``."""
+        """Return the prefix that runs a command in the namespace of ``node``."""
         if node == RUNNER:
             return ()
         return ("nsenter", f"--net=/proc/{self._holders[node].pid}/ns/net", "--")
 
     async def start(self) -> None:
-        """Make the machines and lay the cables."""
-        nodes = [each for each in self._numbers if each != RUNNER]
-        made = await even_if_one_fails(_machine() for _ in nodes)
-        self._holders = dict(zip(nodes, made, strict=True))
+        """Create the namespaces, veth pairs and routes."""
+        nodes = [node for node in self._numbers if node != RUNNER]
+        holders = await even_if_one_fails(_machine() for _ in nodes)
+        self._holders = dict(zip(nodes, holders, strict=True))
         await self._run(RUNNER, "ip", self._cables())
-        await even_if_one_fails(self._run(each, "ip", self._ways(each)) for each in self._numbers)
+        await even_if_one_fails(self._run(node, "ip", self._ways(node)) for node in self._numbers)
         if self._street is not None:
-            await even_if_one_fails(self._let_out(each) for each in self._numbers)
+            await even_if_one_fails(self._let_out(node) for node in self._numbers)
         await self._name()
 
     async def _name(self) -> None:
-        """Let everybody resolve this machine's name, for which there is no server in here."""
+        """Make this machine's host name resolvable: the namespaces have no DNS server."""
         self._hosts.write_text(f"127.0.0.1 localhost {socket.gethostname()}\n")
-        # It may fail: without that file there is nothing to put it over.
+        # Failure is ignored: /etc/hosts may not exist as a mount point.
         await run_to_end("mount", "--bind", str(self._hosts), "/etc/hosts")
-        self._hosts.unlink()  # it stays for those who have it mounted
+        self._hosts.unlink()  # the mount keeps the contents available
 
     async def _let_out(self, node: str) -> None:
-        ended = await run_to_end(*self.entrance(node), *LET_OUT)
-        if ended.code:
-            raise NodeFailed(node, f"the network of {node}: {ended.complaint.strip()}")
+        result = await run_to_end(*self.entrance(node), *LET_OUT)
+        if result.code:
+            raise NodeFailed(node, f"the network of {node}: {result.complaint.strip()}")
 
     def _cables(self) -> Iterator[str]:
-        everybody = list(self._numbers)
-        for index, one in enumerate(everybody):
-            for other in everybody[index + 1 :]:
+        nodes = list(self._numbers)
+        for index, one in enumerate(nodes):
+            for other in nodes[index + 1 :]:
                 yield f"link add {self._card(one, other)} type veth peer {self._card(other, one)}"
 
     def _card(self, node: str, peer: str) -> str:
@@ -187,8 +186,7 @@ class Network:
         yield f"addr add {self.address(node)}/32 dev lo"
         for peer in self._numbers:
             if peer != node:
-                # Nobody asks for addresses here. So the kernel says nothing by itself, which would
-                # count as sent.
+                # With ARP off the kernel sends no packets of its own, which would count as sent.
                 yield f"link set to-{peer} arp off"
                 yield f"link set to-{peer} up"
                 yield f"route add {self.address(peer)}/32 dev to-{peer} src {self.address(node)}"
@@ -197,28 +195,28 @@ class Network:
             yield ELSEWHERE
 
     def _neighbour(self, node: str, peer: str, *, cut: bool) -> str:
-        # No card has the address of a cable from a node to itself.
-        there = self._hardware(node, node) if cut else self._hardware(peer, node)
-        return f"neigh replace {self.address(peer)} lladdr {there} dev to-{peer} nud permanent"
+        # No interface has the MAC address of a link from a node to itself.
+        mac = self._hardware(node, node) if cut else self._hardware(peer, node)
+        return f"neigh replace {self.address(peer)} lladdr {mac} dev to-{peer} nud permanent"
 
     async def _run(self, node: str, tool: str, lines: Iterable[str]) -> None:
-        """Let ``ip`` or ``tc`` do several things on the machine of ``node``."""
-        ended = await run_to_end(
+        """Run a batch of ``ip`` or ``tc`` commands in the namespace of ``node``."""
+        result = await run_to_end(
             *(*self.entrance(node), *tool.split(), "-batch", "-"), given="\n".join(lines) + "\n"
         )
-        if ended.code:
-            raise NodeFailed(node, f"the network of {node}: {ended.complaint.strip()}")
+        if result.code:
+            raise NodeFailed(node, f"the network of {node}: {result.complaint.strip()}")
 
     # Faults.
 
     async def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Put exactly these rules in force; those of one link add up.
+        """Replace the active rules; rules for the same link add up.
 
-        Those for links of clients are no matter of it.
+        Rules for client links are ignored.
         """
-        everybody = self._numbers.keys()
-        between = [each for each in rules if everybody >= {each.source, each.destination}]
-        wanted = by_link(between, "source", "destination")
+        nodes = self._numbers.keys()
+        node_rules = [rule for rule in rules if nodes >= {rule.source, rule.destination}]
+        wanted = by_link(node_rules, "source", "destination")
         changed: dict[str, dict[str, Fault]] = {}  # by source and destination
         for node, peer in wanted.keys() | self._faults.keys():
             if wanted.get((node, peer)) != self._faults.get((node, peer)):
@@ -230,14 +228,16 @@ class Network:
         self._begun |= await self._counts(links)
 
     async def _change(self, node: str, faults: Mapping[str, Fault]) -> None:
-        """Let what a node sends to some peers be lost, be late, or pass."""
-        ways = [self._neighbour(node, peer, cut=each.loss >= 1) for peer, each in faults.items()]
-        await self._run(node, "ip", ways)
-        # A queue stays once it is there: with it would go what waits in it.
-        self._queues |= {(node, peer) for peer, each in faults.items() if _is_late(each)}
+        """Drop, delay or pass the packets from ``node`` to each peer in ``faults``."""
+        neighbours = [
+            self._neighbour(node, peer, cut=fault.loss >= 1) for peer, fault in faults.items()
+        ]
+        await self._run(node, "ip", neighbours)
+        # A qdisc is never removed: that would drop the packets queued in it.
+        self._queues |= {(node, peer) for peer, fault in faults.items() if _is_late(fault)}
         queues = [
-            f"qdisc replace dev to-{peer} root netem {_times(each)}"
-            for peer, each in faults.items()
+            f"qdisc replace dev to-{peer} root netem {_times(fault)}"
+            for peer, fault in faults.items()
             if (node, peer) in self._queues
         ]
         if queues:
@@ -246,50 +246,51 @@ class Network:
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
         """Return how many packets were "dropped" or "delayed" on each link so far."""
         wanted = list(links)
-        found = self._struck | await self._so_far(wanted)
-        return {link: found.get((verb, link), 0) for link in wanted}
+        counts = self._struck | await self._so_far(wanted)
+        return {link: counts.get((verb, link), 0) for link in wanted}
 
     async def _so_far(self, links: Sequence[Link]) -> dict[tuple[str, Link], int]:
-        """Return what faults have struck on some links, those in force and all before them."""
-        found = {}
+        """Return the packets affected so far, past faults included, on links with a fault now."""
+        affected = {}
         for (verb, link), count in (await self._counts(links)).items():
             fault = self._faults.get(link, Fault())
             if fault.loss >= 1 if verb == "dropped" else _is_late(fault):
                 before = self._struck.get((verb, link), 0)
-                found[verb, link] = before + count - self._begun[verb, link]
-        return found
+                affected[verb, link] = before + count - self._begun[verb, link]
+        return affected
 
     async def _counts(self, links: Sequence[Link]) -> dict[tuple[str, Link], int]:
-        """Return what the kernel has counted on some links, whatever was in force.
+        """Return the kernel's raw counters for ``links``, regardless of faults.
 
-        That is packets sent, which are dropped while a link is cut, and those that left a queue.
+        "dropped" counts packets sent, which are lost while the link is partitioned; "delayed"
+        counts packets that have left a netem queue.
         """
-        found = {}
+        counts = {}
         for node in {source for source, _ in links} & self._holders.keys():
             sent = _sent(self._holders[node].pid)
-            left = await self._left_queues(node)
-            for peer in [each for source, each in links if source == node and each in sent]:
-                found["dropped", (node, peer)] = sent[peer]
-                found["delayed", (node, peer)] = left.get(peer, 0)
-        return found
+            dequeued = await self._left_queues(node)
+            for peer in [to for source, to in links if source == node and to in sent]:
+                counts["dropped", (node, peer)] = sent[peer]
+                counts["delayed", (node, peer)] = dequeued.get(peer, 0)
+        return counts
 
     async def _left_queues(self, node: str) -> dict[str, int]:
-        """Return how many packets to each peer were held back in a queue and have left it."""
+        """Return how many packets to each peer have passed through a netem queue."""
         if all(source != node for source, _ in self._queues):
             return {}
-        told = await run_to_end(*self.entrance(node), "tc", "-s", "-json", "qdisc", "show")
+        result = await run_to_end(*self.entrance(node), "tc", "-s", "-json", "qdisc", "show")
         return {
             queue["dev"].removeprefix("to-"): queue["packets"]
-            for queue in msgspec.json.decode(told.printed)
+            for queue in msgspec.json.decode(result.printed)
             if queue["kind"] == "netem"
         }
 
     async def stop(self) -> None:
-        """Take the machines away; what still runs there is not ended by it."""
+        """Remove the network; processes that still run in its namespaces are not killed."""
         if self._holders:  # another cluster of this run may get the same addresses
             lines = [f"link del to-{node}" for node in self._holders]
             lines.append(f"addr del {self.address(RUNNER)}/32 dev lo")
-            with contextlib.suppress(NodeFailed):  # it may not have got so far
+            with contextlib.suppress(NodeFailed):  # setup may not have finished
                 await self._run(RUNNER, "ip -force", lines)
         for holder in self._holders.values():
             holder.kill()
@@ -301,19 +302,19 @@ def _is_late(fault: Fault) -> bool:
 
 
 def _times(fault: Fault) -> str:
-    """Return how late packets are in the words of netem: it draws evenly around a middle."""
+    """Return the netem options for a delay; netem draws uniformly around a mean."""
     spread_us = fault.jitter_ns // 2000
     return f"delay {fault.delay_ns // 1000 + spread_us}us {spread_us}us limit {DELAYED_MAX}"
 
 
 def _sent(pid: int) -> dict[str, int]:
-    """Return how many packets a machine has sent to each peer."""
+    """Return how many packets the namespace of process ``pid`` has sent to each peer."""
     table = Path(f"/proc/{pid}/net/dev").read_text()
     return {peer: int(counts.split()[9]) for peer, counts in re.findall(r"to-(\S+):(.+)", table)}
 
 
 async def _machine() -> asyncio.subprocess.Process:
-    """Return a process that has a network of its own, and does nothing else."""
+    """Start an idle process that holds a new network namespace open."""
     process = await asyncio.create_subprocess_exec(
         *("unshare", "--net", "sh", "-c", "echo; exec sleep infinity"),
         stdin=asyncio.subprocess.DEVNULL,

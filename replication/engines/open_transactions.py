@@ -1,7 +1,7 @@
-"""Transactions that a database keeps open while their client makes up its mind.
+"""Interactive transactions, which stay open while the client decides what to write.
 
-An application reads, computes and writes in one transaction, and the database's own level decides
-what may come between. So a connection stays with a transaction from its reads to its writes.
+An application reads, computes and writes in one transaction, and the database's isolation level
+decides what may interleave. So a transaction keeps its connection from its reads to its writes.
 """
 
 import asyncio
@@ -17,13 +17,13 @@ Found: TypeAlias = Sequence[Held | None]
 Writes: TypeAlias = Mapping[str, str]
 # Given what was read, returns what to write.
 Decide: TypeAlias = Callable[[Found], Awaitable[Writes]]
-# Begins a transaction, reads, asks what to write, writes and commits; returns what was read. If it
-# is told nothing but an error, it rolls back.
+# Begins a transaction, reads, calls ``Decide``, writes and commits; returns the values read. It
+# rolls back if ``Decide`` raises.
 Perform: TypeAlias = Callable[[Host, Transaction, Decide], Awaitable[Found]]
 
 
 class _Left(Exception):
-    """The client does not go on with its transaction."""
+    """The client has abandoned its transaction."""
 
 
 @dataclass(slots=True)
@@ -31,10 +31,10 @@ class _Open:
     """A transaction between its reads and its writes."""
 
     found: asyncio.Future[Found] = field(default_factory=asyncio.Future)
-    writes: asyncio.Future[Writes | None] = field(default_factory=asyncio.Future)  # None: it left
+    writes: asyncio.Future[Writes | None] = field(default_factory=asyncio.Future)  # None: abort
 
     async def decide(self, found: Found) -> Writes:
-        """Tell the client what was read, and wait for its writes."""
+        """Pass the values read to the client, and wait for its writes."""
         if not self.found.done():
             self.found.set_result(found)
         writes = await self.writes
@@ -44,10 +44,10 @@ class _Open:
 
 
 class OpenTransactions:
-    """Those of all clients, one each."""
+    """The open transactions of all clients, at most one per client."""
 
     def __init__(self, perform: Perform) -> None:
-        """``perform`` is the database's."""
+        """``perform`` executes one transaction with the database's driver."""
         self._perform = perform
         self._open: dict[str, tuple[_Open, asyncio.Future[Found]]] = {}  # by client
 
@@ -64,7 +64,7 @@ class OpenTransactions:
         return await self._begin(host, asked)
 
     async def _begin(self, host: Host, asked: Transaction) -> Found:
-        if asked.client in self._open:  # the client has given that one up
+        if asked.client in self._open:  # the client has abandoned its previous transaction
             self._open.pop(asked.client)[0].writes.set_result(None)
         begun = _Open()
         task = asyncio.ensure_future(self._perform(host, asked, begun.decide))

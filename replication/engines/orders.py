@@ -1,4 +1,4 @@
-"""What a keeper is told: by its command line when it starts, and later on at its socket."""
+"""Startup arguments and control messages of the cluster daemon."""
 
 from typing import Any
 
@@ -8,15 +8,15 @@ from replication.engines.streets import Street
 
 
 class DoorAt(msgspec.Struct):
-    """A socket that listens outside, as a file descriptor, and to whom it leads."""
+    """A listening socket outside the namespaces, as a file descriptor, and its target node."""
 
     descriptor: int
-    port: int  # inside
+    port: int  # the node's port, inside the namespaces
     node: str
 
 
 class Order(msgspec.Struct):
-    """What a keeper is told when it starts."""
+    """Startup arguments of the cluster daemon, passed on its command line."""
 
     backend: str
     nodes: list[str]
@@ -24,12 +24,12 @@ class Order(msgspec.Struct):
     folder: str
     street: Street
     doors: list[DoorAt]
-    commands: int  # the socket at which it is told more
-    lifeline: int | None = None  # readable when the process has ended for which the cluster is
+    commands: int  # file descriptor of the control socket
+    lifeline: int | None = None  # pidfd that becomes readable when the owning process exits
 
 
 class Asked(msgspec.Struct):
-    """One command."""
+    """One command sent to the daemon's control socket."""
 
     do: str
     nodes: list[str] = []

@@ -1,6 +1,6 @@
-"""The programs of databases: where they are on this machine, and how they are fetched without root.
+"""Finds the programs of databases on this machine, and downloads them without root.
 
-They are installed, or they lie unpacked in a folder of ours, one for each database.
+They are either installed system-wide or unpacked in our cache, in one folder per database.
 """
 
 import os
@@ -19,12 +19,12 @@ from replication.engines.engine import Package
 from replication.errors import ConfigError, ReplicationError
 
 CACHE = Path(os.environ.get("XDG_CACHE_HOME") or Path.home() / ".cache") / "replication"
-JARS = "jars"  # of a folder of ours
+JARS = "jars"  # subfolder of a database's cache folder
 PROGRAMS = ("usr/bin", "usr/sbin", "bin")
 LIBRARIES = ("usr/lib/*-linux-gnu", "lib/*-linux-gnu")
-CONDA = ("micromamba", "mamba", "conda")  # whichever is there; they take the same options
-MODULES = "usr/lib/python3/dist-packages"  # of programs in Python
-# Fetches the jars of others, and is fetched itself where it is not installed.
+CONDA = ("micromamba", "mamba", "conda")  # the first found is used; their options are the same
+MODULES = "usr/lib/python3/dist-packages"  # for programs written in Python
+# Maven downloads the jars of databases, and is itself downloaded if it is not installed.
 MAVEN = Package(
     programs=("mvn", "java"),
     folders=("/usr/share/maven/bin", "/usr/lib/jvm/*/bin"),
@@ -35,7 +35,7 @@ MAVEN = Package(
 )
 TRUSTED = "trusted.jks"
 VERSION_TIMEOUT_S = 20.0
-AT_ONCE = 8  # Debian packages; apt reads all its lists for each command
+AT_ONCE = 8  # Debian packages per apt command, since apt rereads all its lists each time
 POM = """<project>
   <modelVersion>4.0.0</modelVersion>
   <groupId>replication</groupId><artifactId>{name}</artifactId><version>1</version>
@@ -45,34 +45,34 @@ POM = """<project>
 
 
 class NotFetched(ReplicationError):
-    """A package could not be had; says why."""
+    """A package could not be downloaded or does not work; the message says why."""
 
 
 @dataclass(frozen=True, slots=True)
 class Place:
-    """Where a package was found, and what is missing of it."""
+    """Where a package was found, and which of its parts are missing."""
 
-    root: Path  # below it everything lies as its packages have it; "/" if it is installed
-    environment: Mapping[str, str]  # in which its programs are found, and find their libraries
+    root: Path  # root of the package's file tree; "/" if it is installed system-wide
+    environment: Mapping[str, str]  # search paths for its programs and libraries
     missing: tuple[str, ...] = ()  # programs and jars
 
 
 def find(name: str, package: Package, folder: Path | None = None) -> Place:
-    """Return where the package of the backend ``name`` is, as far as it is anywhere.
+    """Locate the package of the backend ``name``, and list any missing parts.
 
-    It is looked for in ``folder``; without one, in ours and then on the whole machine.
+    Searches ``folder``, by default our cache, and then the system.
     """
     unpacked = folder or CACHE / (package.folder or name)
     root = unpacked if unpacked.is_dir() else Path("/")
-    fetched = [root / each for each in PROGRAMS] if root is unpacked else []
-    installed: list[Path] = []  # which were not fetched then
-    for each in package.folders:
-        installed += sorted(Path("/").glob(each.lstrip("/")), reverse=True)  # the newest first
+    fetched = [root / subfolder for subfolder in PROGRAMS] if root is unpacked else []
+    installed: list[Path] = []  # system folders, searched last
+    for entry in package.folders:
+        installed += sorted(Path("/").glob(entry.lstrip("/")), reverse=True)  # the newest first
         if root is unpacked:
-            fetched += sorted(root.glob(each.lstrip("/")), reverse=True)
+            fetched += sorted(root.glob(entry.lstrip("/")), reverse=True)
     usual = os.environ.get("PATH", os.defpath)
     path = os.pathsep.join([*map(str, fetched), usual, *map(str, installed)])
-    missing = [each for each in package.programs if shutil.which(each, path=path) is None]
+    missing = [program for program in package.programs if shutil.which(program, path=path) is None]
     if package.java:
         oldest, newest = package.java
         fitting = java.path_with(oldest, newest, path)
@@ -81,21 +81,21 @@ def find(name: str, package: Package, folder: Path | None = None) -> Place:
             missing.append(f"Java {oldest} to {newest}")
     environment = {"PATH": path}
     if root is unpacked:
-        libraries = [str(found) for each in LIBRARIES for found in root.glob(each)]
+        libraries = [str(library) for pattern in LIBRARIES for library in root.glob(pattern)]
         environment["LD_LIBRARY_PATH"] = os.pathsep.join(libraries)
         if (root / MODULES).is_dir():
             environment["PYTHONPATH"] = str(root / MODULES)
     if package.maven:
         environment["CLASSPATH"] = str(root / JARS / "*")
-        for each in package.maven:
-            _, artifact, version = each.split(":")
+        for entry in package.maven:
+            _, artifact, version = entry.split(":")
             if not (root / JARS / f"{artifact}-{version}.jar").is_file():
-                missing.append(each)
+                missing.append(entry)
     return Place(root, environment, tuple(missing))
 
 
 def version(package: Package, place: Place) -> str:
-    """Return the version that its program tells of itself; "" if it tells none."""
+    """Return the version that the package's program reports, or "" if it reports none."""
     if place.missing:
         return ""
     if package.maven:
@@ -103,7 +103,7 @@ def version(package: Package, place: Place) -> str:
     if not package.version:
         return ""
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             package.version,
             stdin=subprocess.DEVNULL,
             capture_output=True,
@@ -113,10 +113,10 @@ def version(package: Package, place: Place) -> str:
         )
     except (OSError, subprocess.TimeoutExpired):
         return ""
-    if done.returncode:
+    if result.returncode:
         return ""  # a traceback has numbers too
-    found = re.search(r"\d+(\.\d+)+", done.stdout + done.stderr)
-    return found[0] if found else ""
+    match = re.search(r"\d+(\.\d+)+", result.stdout + result.stderr)
+    return match[0] if match else ""
 
 
 def is_old(package: Package, found: str) -> bool:
@@ -125,7 +125,7 @@ def is_old(package: Package, found: str) -> bool:
 
 
 def how_to_get(name: str, package: Package) -> str:
-    """Return how whoever lacks a package gets it on this machine."""
+    """Return a hint on how to install a missing package on this machine."""
     ways = [f"replication systems --get {name}"]
     if package.debian and not package.maven and shutil.which("apt-get"):
         ways.append(f"apt-get install {' '.join(package.debian)}")
@@ -144,16 +144,16 @@ def to_fetch(name: str, package: Package) -> dict[str, Package]:
 
 
 def debian_packages(name: str, package: Package) -> list[str]:
-    """Return the Debian packages that this machine lacks, with all that they need."""
+    """Return the Debian packages that this machine lacks, including their dependencies."""
     if set(find(name, package).missing) <= set(package.maven):
         return []
-    wanted = [_offered(each) for each in package.debian]
-    told = _run(["apt-get", "install", "--simulate", "--no-install-recommends", *wanted])
-    return re.findall(r"^Inst (\S+) \(", told, re.MULTILINE)
+    wanted = [_offered(names) for names in package.debian]
+    output = _run(["apt-get", "install", "--simulate", "--no-install-recommends", *wanted])
+    return re.findall(r"^Inst (\S+) \(", output, re.MULTILINE)
 
 
 def _offered(names: str) -> str:
-    """Return the first of some names ("this|that") that apt knows, the last if it knows none."""
+    """Return the first alternative in "this|that" that apt knows, or else the last."""
     *others, last = names.split("|")
     for name in others:
         with suppress(NotFetched):
@@ -163,24 +163,24 @@ def _offered(names: str) -> str:
 
 
 def steps(package: Package, debian: Sequence[str]) -> int:
-    """Return how many steps ``fetch`` takes: so many packages at once, Maven, and a trial."""
+    """Return the number of steps in ``fetch``: batches of Debian packages, Maven, and a check."""
     return ceil(len(debian) / AT_ONCE) + bool(package.maven) + 1
 
 
 def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
-    """Fetch a package into our folder; yield what is about to be done, step by step.
+    """Download a package into our cache; yield a description before each step.
 
-    Uses apt and Maven as they are set up on this machine. What was there before is replaced once
-    the new one works. Raises NotFetched.
+    Uses apt and Maven as configured on this machine. An existing copy is replaced only once the new
+    one works. Raises NotFetched.
     """
     folder = CACHE / f"{name}.part"
     shutil.rmtree(folder, ignore_errors=True)
     folder.mkdir(parents=True)
     try:
         for start in range(0, len(debian), AT_ONCE):
-            some = debian[start : start + AT_ONCE]
-            yield f"fetching {', '.join(some)}"
-            _run(["apt-get", "download", *some], folder)
+            batch = debian[start : start + AT_ONCE]
+            yield f"fetching {', '.join(batch)}"
+            _run(["apt-get", "download", *batch], folder)
             for archive in folder.glob("*.deb"):
                 _run(["dpkg-deb", "--extract", archive.name, "."], folder)
                 archive.unlink()
@@ -189,10 +189,10 @@ def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
             yield f"fetching {', '.join(package.maven)} and what it needs"
             _fetch_jars(name, package.maven, folder)
         yield "looking whether it works"
-        place = find(name, package, folder)
-        if place.missing:
-            raise NotFetched(f"{name} lacks {', '.join(place.missing)} all the same")
-        if package.version and not version(package, place):
+        installation = find(name, package, folder)
+        if installation.missing:
+            raise NotFetched(f"{name} lacks {', '.join(installation.missing)} all the same")
+        if package.version and not version(package, installation):
             raise NotFetched(f"{name} was fetched and does not run: {' '.join(package.version)}")
         final = CACHE / (package.folder or name)
         shutil.rmtree(final, ignore_errors=True)
@@ -202,9 +202,9 @@ def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
 
 
 def fetch_newest(name: str, package: Package) -> Iterator[str]:
-    """Fetch the newest release from conda-forge into our folder; otherwise as ``fetch``.
+    """Like ``fetch``, but download the newest release from conda-forge.
 
-    It is put in its place at once: its programs know the folder that they were installed in.
+    It is installed directly in its final folder, because its programs embed their install path.
     """
     if not package.conda:
         raise ConfigError([f"{name}: conda-forge has no newer one; leave out --newest"])
@@ -212,29 +212,29 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
     if client is None:
         raise NotFetched(f"--newest takes {', '.join(CONDA[:-1])} or {CONDA[-1]}, and none is here")
     final = CACHE / (package.folder or name)
-    before = final.with_suffix(".before")
-    shutil.rmtree(before, ignore_errors=True)
+    backup = final.with_suffix(".before")
+    shutil.rmtree(backup, ignore_errors=True)
     CACHE.mkdir(parents=True, exist_ok=True)
     if final.exists():
-        final.rename(before)
+        final.rename(backup)
     try:
         yield f"fetching {', '.join(package.conda)}"
-        only = ["--channel", "conda-forge", "--override-channels"]
-        _run([client, "create", "--yes", "--prefix", str(final), *only, *package.conda])
+        channel_options = ["--channel", "conda-forge", "--override-channels"]
+        _run([client, "create", "--yes", "--prefix", str(final), *channel_options, *package.conda])
         yield "looking whether it works"
-        place = find(name, package, final)
-        if place.missing or not version(package, place):
+        installation = find(name, package, final)
+        if installation.missing or not version(package, installation):
             raise NotFetched(f"{name} was fetched and does not run: {' '.join(package.version)}")
     except BaseException:
         shutil.rmtree(final, ignore_errors=True)
-        if before.exists():
-            before.rename(final)
+        if backup.exists():
+            backup.rename(final)
         raise
-    shutil.rmtree(before, ignore_errors=True)
+    shutil.rmtree(backup, ignore_errors=True)
 
 
 def _relink(folder: Path) -> None:
-    """Let links lead to what was unpacked, where they expect it to be installed."""
+    """Redirect absolute symlinks to the unpacked files, since the package is not installed."""
     for link in folder.rglob("*"):
         if link.is_symlink() and (target := os.readlink(link)).startswith("/"):
             unpacked = folder / target.lstrip("/")
@@ -245,8 +245,8 @@ def _relink(folder: Path) -> None:
 
 def _fetch_jars(name: str, artifacts: Sequence[str], folder: Path) -> None:
     dependencies = ""
-    for each in artifacts:
-        group, artifact, number = each.split(":")
+    for coordinates in artifacts:
+        group, artifact, number = coordinates.split(":")
         dependencies += (
             f"<dependency><groupId>{group}</groupId><artifactId>{artifact}</artifactId>"
             f"<version>{number}</version></dependency>"
@@ -255,10 +255,10 @@ def _fetch_jars(name: str, artifacts: Sequence[str], folder: Path) -> None:
     goal = ["dependency:copy-dependencies", "-DincludeScope=runtime", f"-DoutputDirectory={JARS}"]
     maven = find("maven", MAVEN)
     environment = dict(maven.environment)
-    if maven.root != Path("/"):  # fetched: nobody has told its Java whom to trust
+    if maven.root != Path("/"):  # downloaded: its Java has no trust store
         java.write_authorities(folder / TRUSTED, maven.root)
-        trusts = f"-Djavax.net.ssl.trustStore={folder / TRUSTED}"
-        environment["MAVEN_OPTS"] = f"{os.environ.get('MAVEN_OPTS', '')} {trusts}"
+        trust_option = f"-Djavax.net.ssl.trustStore={folder / TRUSTED}"
+        environment["MAVEN_OPTS"] = f"{os.environ.get('MAVEN_OPTS', '')} {trust_option}"
     _run(["mvn", "--batch-mode", "--quiet", *goal], folder, environment)
 
 
@@ -269,7 +269,7 @@ def _run(
 ) -> str:
     env = {**os.environ, **environment}
     try:
-        done = subprocess.run(
+        result = subprocess.run(
             command,
             cwd=folder,
             stdin=subprocess.DEVNULL,
@@ -279,11 +279,11 @@ def _run(
         )
     except FileNotFoundError:
         raise NotFetched(f"{command[0]} is not installed, and would fetch it") from None
-    if done.returncode:
-        said = (done.stderr + done.stdout).strip() or "it says nothing"
-        first = re.search(r"(?:^E: |\[ERROR\] )(\S.*)", said, re.MULTILINE)  # apt's and Maven's
-        why = first[1] if first else said.splitlines()[-1]
+    if result.returncode:
+        output = (result.stderr + result.stdout).strip() or "it says nothing"
+        first = re.search(r"(?:^E: |\[ERROR\] )(\S.*)", output, re.MULTILINE)  # apt's and Maven's
+        why = first[1] if first else output.splitlines()[-1]
         if why.startswith("Unable to locate package"):
             why += "; expected: apt-get update before, as root"
         raise NotFetched(f"{' '.join(command[:2])}: {why}")
-    return done.stdout
+    return result.stdout

@@ -1,6 +1,6 @@
-"""The disks of a real database, one a node, as the runner has them.
+"""Runner-side control of the simulated disks of a real database, one per node.
 
-What they do is in ``replication.engines.disk``.
+The file system itself is in ``replication.engines.disk``.
 """
 
 import asyncio
@@ -26,22 +26,22 @@ PROGRAM = sys.executable, "-m", "replication.engines.disk.server"
 
 @cache
 def works() -> bool:
-    """Return whether nodes can have disks of their own here."""
+    """Return whether this machine can mount simulated disks."""
     if not namespaces():
         return False
     with tempfile.TemporaryDirectory() as folder:
-        done = subprocess.run(
+        result = subprocess.run(
             (*APART, *PROGRAM, folder, LOG_FILE),
             stdin=subprocess.DEVNULL,
             capture_output=True,
             env=child_environment(),
             check=False,
         )
-    return not done.returncode
+    return not result.returncode
 
 
 class Disk:
-    """It lies over the folder of a node from ``mount`` to ``cut``, or as long as this process."""
+    """A simulated disk over a node's folder, from ``mount`` until ``cut`` or this process exits."""
 
     def __init__(self, folder: Path) -> None:
         self._folder = folder
@@ -50,11 +50,11 @@ class Disk:
 
     @property
     def is_mounted(self) -> bool:
-        """Whether it is there."""
+        """Whether the disk's server has been started and not yet stopped."""
         return self._program is not None
 
     async def mount(self) -> None:
-        """Lay it over the folder; raise NodeFailed if that fails."""
+        """Mount the disk over the folder; raise NodeFailed if that fails."""
         with (self._folder / LOG_FILE).open("ab") as log:
             self._program = await asyncio.create_subprocess_exec(
                 *(*PROGRAM, str(self._folder), LOG_FILE),
@@ -66,17 +66,17 @@ class Disk:
         await self._answer(self._program)
 
     async def settle(self) -> None:
-        """Let everything that was written count as synced."""
+        """Mark all writes so far as synced."""
         await self._hand_over()
         await self._tell("settle")
 
     async def set(self, state: DiskState) -> DiskCounts:
-        """Replace what is wrong with it; return what that has struck so far."""
-        said = await self._tell(f"set {state.slow_ns} {state.stalled:d} {state.full:d}")
-        return DiskCounts(**said)
+        """Replace the disk's faults; return how many operations faults have affected so far."""
+        counts = await self._tell(f"set {state.slow_ns} {state.stalled:d} {state.full:d}")
+        return DiskCounts(**counts)
 
     async def cut(self, *, torn: bool) -> dict[str, int]:
-        """Lose what was not synced, or only a part of it; return how much that is."""
+        """Discard the unsynced writes, or with ``torn`` some of them; return their amount."""
         await self._hand_over()
         lost = await self._tell(f"cut {torn:d}")
         assert self._program is not None, "it has answered"
@@ -85,7 +85,7 @@ class Disk:
         return lost
 
     async def end(self) -> None:
-        """Take it away; everything stays as it was written."""
+        """Unmount the disk, keeping all writes."""
         if self._program is not None:
             assert self._program.stdin is not None, "it is a pipe"
             self._program.stdin.close()
@@ -93,7 +93,7 @@ class Disk:
             self._program = None
 
     async def _hand_over(self) -> None:
-        """Let the kernel write what was only changed in memory (mmap); that syncs nothing."""
+        """Make the kernel flush dirty mmap pages to the disk's server; this syncs nothing."""
         await run_to_end("sync", "--file-system", str(self._folder))
 
     async def _tell(self, words: str) -> dict[str, int]:
@@ -105,25 +105,25 @@ class Disk:
 
     async def _answer(self, program: asyncio.subprocess.Process) -> dict[str, int]:
         assert program.stdout is not None, "it is a pipe"
-        said = await program.stdout.readline()
-        if not said:
+        line = await program.stdout.readline()
+        if not line:
             node = self._folder.name
             raise NodeFailed(node, f"the disk of {node} has failed; see {self._folder / LOG_FILE}")
-        found: dict[str, int] = json.loads(said)
-        return found
+        reply: dict[str, int] = json.loads(line)
+        return reply
 
 
 class Disks:
-    """Those of all nodes of a cluster; a cluster may do without."""
+    """The simulated disks of a cluster; empty if the cluster uses none."""
 
     def __init__(self, folders: Mapping[NodeId, Path]) -> None:
-        """``folders`` are what they lie over."""
+        """``folders`` are the mount points, by node."""
         self._disks = {node: Disk(folder) for node, folder in folders.items()}
-        self._full: set[NodeId] = set()  # those that are full, or were when their nodes ended
+        self._full: set[NodeId] = set()  # nodes whose disk is full, or was when they exited
 
     @property
     def are_there(self) -> bool:
-        """Whether nodes have disks of their own."""
+        """Whether the nodes use simulated disks."""
         return bool(self._disks)
 
     def _mounted(self, nodes: Iterable[NodeId]) -> list[Disk]:
@@ -133,18 +133,18 @@ class Disks:
         return node in self._disks and self._disks[node].is_mounted
 
     async def mount(self, node: NodeId) -> bool:
-        """Let a node have its disk; return whether it had none."""
+        """Mount a node's disk if needed; return whether this call mounted it."""
         if node not in self._disks or self._has_power(node):
             return False
         await self._disks[node].mount()
         return True
 
     async def settle(self, nodes: Iterable[NodeId]) -> None:
-        """Let everything that was written count as synced."""
-        await even_if_one_fails(each.settle() for each in self._mounted(nodes))
+        """Mark all writes so far as synced."""
+        await even_if_one_fails(disk.settle() for disk in self._mounted(nodes))
 
     async def cut(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """Take what a node that was killed had not synced, or a part of it."""
+        """Discard the unsynced writes of a killed node, or with ``torn`` some of them."""
         if not self._has_power(node):
             return []
         lost = await self._disks[node].cut(torn=torn)
@@ -152,11 +152,11 @@ class Disks:
             return [Evidence(f"{node} had synced all that it had written", True)]
         part = "a part of " if torn else ""
         files = plural(lost["files"], "file")
-        words = f"{node} lost {part}{lost['bytes']:,} bytes in {files} that were not synced"
-        return [Evidence(words, True)]
+        message = f"{node} lost {part}{lost['bytes']:,} bytes in {files} that were not synced"
+        return [Evidence(message, True)]
 
     async def set(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
-        """Replace what is wrong with a disk; return what that has struck so far."""
+        """Replace a disk's faults; return how many operations faults have affected so far."""
         if not self._has_power(node):
             raise NoAnswer(f"{node} has no power")
         if state.full:
@@ -166,15 +166,15 @@ class Disks:
         return await self._disks[node].set(state)
 
     def is_full(self, node: NodeId) -> bool:
-        """Whether the end of this node is no surprise."""
+        """Return whether the node's disk is or was full, so that an exit is expected."""
         return node in self._full
 
     def refused_write(self, node: NodeId) -> Evidence:
-        """Return whether a node has ended since its disk was full."""
+        """Return evidence of whether a node exited while its disk was full."""
         was_full = node in self._full
         self._full.discard(node)
         return Evidence(f"{node} ended by itself when its disk refused a write", was_full)
 
     async def end(self) -> None:
-        """Take all of them away."""
-        await even_if_one_fails(each.end() for each in self._disks.values())
+        """Unmount all disks."""
+        await even_if_one_fails(disk.end() for disk in self._disks.values())

@@ -1,7 +1,7 @@
-"""The processes of one node of a real database: started, paused, killed, each with evidence.
+"""Starts, pauses and kills the processes of one database node, with evidence of each action.
 
-Each program of a node runs as the first process of a PID namespace where there may be any: whatever
-it has started ends with it, and stands still with it.
+If namespaces are available, each program runs as PID 1 of its own PID namespace. Its child
+processes are killed and paused with it.
 """
 
 import asyncio
@@ -21,32 +21,32 @@ from replication.engines.network import namespaces
 from replication.system import Evidence, NodeFailed
 
 LOG_TAIL_LINES = 5
-STATE_CHANGE_S = 2.0  # a Java machine has hundreds of threads to stop
+STATE_CHANGE_S = 2.0  # a JVM has hundreds of threads to stop
 STATE_POLL_S = 0.001
-STOP_TIMEOUT_S = 30.0  # Cassandra writes down what it has in memory
-# In a namespace of its own a program is number 1, and the kernel ends the rest with it.
+STOP_TIMEOUT_S = 30.0  # Cassandra flushes its memtables on shutdown
+# Runs a program as PID 1 of a new namespace: when it exits, the kernel kills its descendants.
 ALONE = ("unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
-# Where there are none, it ends with whoever has started it.
+# Without namespaces, a program is killed when its parent exits.
 BOUND = ("setpriv", "--pdeathsig", "KILL")
 
 
 class DatabaseNode:
     """All programs of one node, which run together or not at all."""
 
-    speaks: ClassVar[bool] = False  # by its standard input and output
+    speaks: ClassVar[bool] = False  # whether it communicates over standard input and output
 
     def __init__(
         self, host: Host, ends_by: signal.Signals, failed: Callable[[NodeFailed], None]
     ) -> None:
-        """``failed`` is called when a program ends without being asked to."""
+        """``failed`` is called when a program exits unexpectedly."""
         self.host = host
         self._ends_by = ends_by
         self.paused = False
-        self.cpu_seconds = 0.0  # of the lives that have ended
+        self.cpu_seconds = 0.0  # of earlier processes, which have exited
         self._failed = failed
         self._running: list[asyncio.subprocess.Process] = []
-        self._asked = False  # whether its end is wanted
-        self._released = False  # for good
+        self._asked = False  # whether an exit is expected
+        self._released = False  # if set, the node never starts again
         self._starting = asyncio.Lock()
         self._watching: set[asyncio.Task[None]] = set()
 
@@ -58,15 +58,15 @@ class DatabaseNode:
     @property
     def is_running(self) -> bool:
         """Whether all its programs run, paused or not."""
-        return bool(self._running) and all(each.returncode is None for each in self._running)
+        return bool(self._running) and all(process.returncode is None for process in self._running)
 
     @property
     def log(self) -> Path:
-        """Return where its programs write what they print."""
+        """Return the file that receives the output of the node's processes."""
         return self.host.log
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
-        """Start the programs; raise NodeFailed when one cannot be."""
+        """Start the programs; raise NodeFailed if the node has been released."""
         async with self._starting:
             if self._released:
                 raise NodeFailed(self.name, f"{self.name} is not started: its cluster was stopped")
@@ -74,7 +74,7 @@ class DatabaseNode:
 
     async def _spawn(self, commands: Sequence[Sequence[str]]) -> None:
         assert not self.is_running, f"{self.name} runs already"
-        await self.kill()  # what is left of it
+        await self.kill()  # any processes left from the previous start
         self._running, self._asked, self.paused = [], False, False
         with self.log.open("ab") as log:
             for command in commands:
@@ -98,13 +98,13 @@ class DatabaseNode:
             self._failed(NodeFailed(self.name, self.words_of_end()))
 
     def words_of_end(self) -> str:
-        """Return how it ended by itself, with the last lines that it printed."""
+        """Return the message for an unexpected exit, with the last lines of the log."""
         return f"node {self.name} ended by itself; see {self.log}{self.tail()}"
 
     def tail(self) -> str:
-        """Return the last lines that it printed, each after a line break.
+        """Return the last lines of the log, each preceded by a line break.
 
-        Without those that are indented: they are where in its code it was.
+        Indented lines are skipped: they are stack traces.
         """
         tail: deque[str] = deque(maxlen=LOG_TAIL_LINES)
         with contextlib.suppress(OSError), self.log.open(errors="replace") as lines:
@@ -126,44 +126,44 @@ class DatabaseNode:
         ]
 
     def cpu_so_far(self) -> float:
-        """Return the CPU time of all its lives."""
+        """Return the node's CPU time in seconds, summed across restarts."""
         return self.cpu_seconds + sum(map(cpu_s, self.pids()))
 
     async def kill(self) -> Evidence:
-        """End all of it with SIGKILL, at once."""
+        """Kill all processes of the node with SIGKILL."""
         was_running, pids = self.is_running, self.pids()
-        if pids:  # where one program has ended by itself, the others are there, at their ports
+        if pids:  # if one program has crashed, the others still run and hold their ports
             await self._end(signal.SIGKILL, pids)
         if not was_running:
             return Evidence(f"{self.name} was not running", False)
         return Evidence(f"{self.name} (pid {pids[0]}) ended by SIGKILL", True)
 
     async def release(self) -> None:
-        """Leave nothing of it but its log: some databases reserve 100 MB for a node."""
+        """Kill the node and delete all but its log: some databases preallocate 100 MB per node."""
         self._released = True
         async with self._starting:  # a program that is being started has no pid yet
             await self.kill()
         await asyncio.to_thread(self.wipe)
 
     async def terminate(self) -> Evidence:
-        """Ask its programs to end; kill them when they have not after ``STOP_TIMEOUT_S``."""
+        """Shut the node down gracefully; kill it if it still runs after ``STOP_TIMEOUT_S``."""
         if not self.is_running:
             return Evidence(f"{self.name} was not running", False)
         pids = self.pids()
         await self.resume()
-        # Each program ends by itself what it has started.
-        first = [_programs(each.pid)[0] for each in self._running]
+        # Each program shuts down its own child processes.
+        parents = [_programs(process.pid)[0] for process in self._running]
         try:
             async with asyncio.timeout(STOP_TIMEOUT_S):
-                await self._end(self._ends_by, first)
+                await self._end(self._ends_by, parents)
         except TimeoutError:
             await self._end(signal.SIGKILL, self.pids())
-            words = f"did not end by itself within {STOP_TIMEOUT_S:g} s"
-            return Evidence(f"{self.name} (pid {pids[0]}) {words}", False)
+            message = f"did not end by itself within {STOP_TIMEOUT_S:g} s"
+            return Evidence(f"{self.name} (pid {pids[0]}) {message}", False)
         return Evidence(f"{self.name} (pid {pids[0]}) ended by itself when asked", True)
 
     async def _end(self, number: signal.Signals, pids: Sequence[int]) -> None:
-        """Send a signal and return when all that ran at that moment is gone."""
+        """Send a signal to ``pids`` and wait until all of the node's programs have exited."""
         self._asked = True
         cpu_seconds = self.cpu_so_far()
         self._signal(number, pids)
@@ -172,12 +172,12 @@ class DatabaseNode:
         self.cpu_seconds, self._running = cpu_seconds, []
 
     async def pause(self) -> Evidence:
-        """Stop all of it with SIGSTOP, and read from /proc that it stands still."""
+        """Pause all processes with SIGSTOP, and confirm in /proc that they have stopped."""
         self.paused = self.is_running
         return await self._change(signal.SIGSTOP, "TXZ", "stopped")
 
     async def resume(self) -> Evidence:
-        """Let it go on with SIGCONT."""
+        """Resume all processes with SIGCONT."""
         if not self.paused:
             return Evidence(f"{self.name} was not paused", True)
         evidence = await self._change(signal.SIGCONT, "RSDIXZ", "running")
@@ -189,25 +189,25 @@ class DatabaseNode:
             return Evidence(f"{self.name} was not running", False)
         try:
             async with asyncio.timeout(STATE_CHANGE_S):
-                # One that was about to start another may have done so before it stopped.
-                while odd := [
+                # Repeat, since a process may have forked just before it stopped.
+                while pending := [
                     pid for pid in self.pids() if process_state(pid) not in wanted + "XZ"
                 ]:
-                    self._signal(number, odd)
+                    self._signal(number, pending)
                     await asyncio.sleep(STATE_POLL_S)
         except TimeoutError:
-            return Evidence(f"{self.name} (pid {odd[0]}) is not {name}", False)
+            return Evidence(f"{self.name} (pid {pending[0]}) is not {name}", False)
         pids = self.pids()
         many = f", {len(pids)} processes" if len(pids) > 1 else ""
         return Evidence(f"{self.name} (pid {pids[0]}{many}) is {name}", True)
 
     def wipe(self) -> Evidence:
-        """Delete all files of a node that is down, but its log."""
+        """Delete all files of a node that is down, except its log."""
         assert not self.is_running, "a running node's files are not taken away"
         size = 0
         for path in self.host.folder.iterdir():
             if path != self.log:
-                size += sum(each.stat().st_size for each in path.rglob("*") if each.is_file())
+                size += sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
         return Evidence(f"the files of {self.name} ({size} bytes) are gone", size > 0)
 
@@ -218,8 +218,8 @@ class DatabaseNode:
 
 
 def _programs(pid: int) -> list[int]:
-    """Return what was started as ``pid``, parents first."""
-    found = list(descendants(pid))
-    # In a namespace, the first one only waits for the program that it puts there. Until then, and
-    # after the end of that program, it is alone.
-    return found[1:] or found if namespaces() else found
+    """Return the processes of the program that was started as ``pid``, parents first."""
+    pids = list(descendants(pid))
+    # With namespaces, skip the first process: it is ``unshare``, which only waits for the program.
+    # Before the program starts and after it exits, that is the only process.
+    return pids[1:] or pids if namespaces() else pids

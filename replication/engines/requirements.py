@@ -1,4 +1,4 @@
-"""What a run with real databases needs, looked at before anything begins."""
+"""Checks the prerequisites of a run with real databases before anything starts."""
 
 import re
 import shutil
@@ -22,24 +22,28 @@ TAKEN = [kind for kind in FaultKind if kind.form.on_databases]
 
 
 def refuse(plan: Plan, families: Sequence[Family]) -> None:
-    """Raise ConfigError with all that is in the way of running these sides on this machine."""
+    """Raise ConfigError with every reason why these sides cannot run on this machine."""
     processes.refuse(plan)
     problems = []
     backends = {family: load_backend(plan.backends[family].path) for family in families}
-    sites = [each.engine.site is None for each in backends.values() if each.engine is not None]
+    sites = [
+        backend.engine.site is None for backend in backends.values() if backend.engine is not None
+    ]
     if len(set(sites)) > 1:
         problems.append(f"{plan.name}: a database that runs already is compared by itself")
     for family, backend in backends.items():
         if backend.system is not None:
-            problems += [f"{plan.name}: {each}" for each in backend.system.refusals(plan, family)]
+            problems += [
+                f"{plan.name}: {problem}" for problem in backend.system.refusals(plan, family)
+            ]
         if backend.engine is not None:
-            problems += [f"{plan.name}: {each}" for each in _problems(plan, family, backend)]
+            problems += [f"{plan.name}: {problem}" for problem in _problems(plan, family, backend)]
     if problems:
         raise ConfigError(problems)
 
 
 def costs(plan: Plan, families: Sequence[Family]) -> Iterator[str]:
-    """Yield what the databases take of this machine."""
+    """Yield the memory use and startup time of each database to be started."""
     for family in families:
         backend = load_backend(plan.backends[family].path)
         if backend.engine is not None and backend.engine.site is None:
@@ -68,7 +72,7 @@ def _problems(plan: Plan, family: Family, backend: Backend) -> Iterator[str]:
 
 
 def missing(backend: Backend, nodes: int) -> Iterator[str]:
-    """Yield what this machine lacks to speak with a database, and to start it if it doesn't run."""
+    """Yield what this machine lacks to connect to a database and, unless attached, to start it."""
     assert backend.engine is not None, "it is a real database"
     package = backend.engine.package
     for driver in package.drivers:
@@ -77,16 +81,16 @@ def missing(backend: Backend, nodes: int) -> Iterator[str]:
             yield f"the Python driver of {backend.title} is missing, expected: {wanted}"
     if backend.engine.site is not None:
         return
-    place = find(backend.name, package)
-    found = version(package, place)
-    if place.missing:
-        lacking = f"is not installed ({', '.join(place.missing)} not found)"
+    installation = find(backend.name, package)
+    installed_version = version(package, installation)
+    if installation.missing:
+        lacking = f"is not installed ({', '.join(installation.missing)} not found)"
         yield f"{backend.title} {lacking}; {how_to_get(backend.name, package)}"
-    elif package.version and not found:
+    elif package.version and not installed_version:
         yield f"{' '.join(package.version)} tells no version: is that {backend.title}?"
-    elif is_old(package, found):
+    elif is_old(package, installed_version):
         oldest = ".".join(map(str, package.version_min))
-        yield f"{backend.title} {found} is too old, expected {oldest} or later"
+        yield f"{backend.title} {installed_version} is too old, expected {oldest} or later"
     if (free_mb := _free_mb()) < nodes * package.memory_mb:
         needed = f"{nodes} nodes of {backend.title} take {nodes * package.memory_mb:,} MB"
         yield f"{needed} of memory, and {free_mb:,} MB are free"
@@ -95,18 +99,16 @@ def missing(backend: Backend, nodes: int) -> Iterator[str]:
 
 
 def _free_mb() -> int:
-    found = re.search(r"MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text())
-    return int(found[1]) // 1024 if found else sys.maxsize
+    match = re.search(r"MemAvailable: +(\d+) kB", Path("/proc/meminfo").read_text())
+    return int(match[1]) // 1024 if match else sys.maxsize
 
 
 def _unfit(plan: Plan, site: Site) -> Iterator[str]:
-    """Yield what does not fit between a plan and a cluster that runs already."""
+    """Yield the mismatches between a plan and an attached cluster."""
     if list(site.nodes) != list(plan.nodes):
-        planned, there = ", ".join(plan.nodes), ", ".join(site.nodes)
-        as_many = f"; add --set cluster.nodes={len(site.nodes)}" * (
-            len(site.nodes) != len(plan.nodes)
-        )
-        yield f"the scenario is for {planned}, the cluster has {there}{as_many}"
+        planned, actual = ", ".join(plan.nodes), ", ".join(site.nodes)
+        hint = f"; add --set cluster.nodes={len(site.nodes)}" * (len(site.nodes) != len(plan.nodes))
+        yield f"the scenario is for {planned}, the cluster has {actual}{hint}"
     yield from site.lacking()
 
 
@@ -118,7 +120,7 @@ NO_DELAYS = "this kernel can't delay packets (sch_netem)"
 
 
 def _refusal(fault: PlannedFault, plan: Plan, family: Family, backend: Backend) -> str:
-    """Return why a fault can't befall a database; "" when it can."""
+    """Return why a fault cannot be injected into a database, or "" if it can."""
     assert backend.engine is not None, "it is a real database"
     site = backend.engine.site
     if fault.kind in backend.engine.cannot:
@@ -137,12 +139,12 @@ def _refusal(fault: PlannedFault, plan: Plan, family: Family, backend: Backend) 
 
 
 def _no_delays() -> str:
-    """Return why links can't be slow here."""
+    """Return why this machine cannot delay packets."""
     return NO_DELAYS if network.namespaces() else f"that takes {_namespaces()}"
 
 
 def _namespaces() -> str:
-    """Return what is missing here for a network of each node's own."""
+    """Return what this machine lacks for network namespaces."""
     tools = {name for tool, name in network.TOOLS.items() if shutil.which(tool) is None}
     if tools:
         return f"{' and '.join(sorted(tools))}, which this machine lacks"

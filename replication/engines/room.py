@@ -1,11 +1,11 @@
-"""A run with real databases happens in a process of its own, which has its own network if it may.
+"""The subprocess that executes a run with real databases, in its own namespaces if possible.
 
 ``python -m replication.engines.room FOLDER FAMILY...``
 
-It reads the plan that lies in FOLDER, executes those sides and leaves their histories there. On
-its standard output it says how far it is. It is number 1 among its processes: when it ends, for
-whatever reason, the kernel ends every database with it. And it ends when its standard input does,
-that is, when nobody waits for it any more.
+It reads the plan in FOLDER, executes the given sides and writes their histories there. It reports
+progress on standard output. It is PID 1 of its namespace, so when it exits for any reason, the
+kernel kills all databases. It exits when its standard input closes, which means that the parent has
+stopped waiting.
 """
 
 import asyncio
@@ -37,33 +37,35 @@ from replication.runner.execute import Progress, Tell, execute_both
 from replication.system import System
 
 PLAN_FILE = "plan.json"
-END_TIMEOUT_S = 30.0  # to stop the databases and to write what happened
+END_TIMEOUT_S = 30.0  # to stop the databases and write the histories
 
 
 def is_needed(plan: Plan, families: Sequence[Family]) -> bool:
-    """Return whether a side is a real database that is to be started."""
+    """Return whether any side is a real database that the run has to start."""
     engines = [load_backend(plan.backends[family].path).engine for family in families]
-    return any(each is not None and each.site is None for each in engines)
+    return any(engine is not None and engine.site is None for engine in engines)
 
 
 def system_of(plan: Plan, family: Family, folder: Path) -> System:
-    """Return the cluster of one side: its own, a real database, or cores in processes of ours."""
-    choice, place = plan.backends[family], folder / family.value
+    """Return one side's cluster: a real database, the backend's own system, or our processes."""
+    choice, side_folder = plan.backends[family], folder / family.value
     backend = load_backend(choice.path)
     if backend.engine is not None:
-        chance, transacting = stream(plan.seed, "wires", family.value), family in plan.transacting
-        disks = any(each.disk is not None and family in each.targets for each in plan.faults)
-        make = Databases if backend.engine.site is None else Guest
-        return make(plan.nodes, choice, place, chance, transacting=transacting, disks=disks)
-    return (backend.system or Processes)(plan, family, place)
+        rng, transacting = stream(plan.seed, "wires", family.value), family in plan.transacting
+        disks = any(fault.disk is not None and family in fault.targets for fault in plan.faults)
+        system_type = Databases if backend.engine.site is None else Guest
+        return system_type(
+            plan.nodes, choice, side_folder, rng, transacting=transacting, disks=disks
+        )
+    return (backend.system or Processes)(plan, family, side_folder)
 
 
 async def execute_apart(
     folder: Path, families: Sequence[Family], tell: Tell | None
 ) -> dict[Family, History]:
-    """Execute the plan that lies in ``folder`` in a room of its own; otherwise as ``execute_both``.
+    """Execute the plan in ``folder`` like ``execute_both``, but in a subprocess.
 
-    A cancellation ends the run early and is swallowed, as it is there.
+    As in ``execute_both``, a cancellation ends the run early and is swallowed.
     """
     process = await asyncio.create_subprocess_exec(
         *(
@@ -77,7 +79,7 @@ async def execute_apart(
         stdin=asyncio.subprocess.PIPE,
         stdout=asyncio.subprocess.PIPE,
         env=child_environment(),
-        start_new_session=True,  # Ctrl-C is for this process, which then lets the other one end
+        start_new_session=True,  # Ctrl-C reaches only this process, which then stops the child
     )
     assert process.stdin is not None, "it is a pipe"
     listening = asyncio.create_task(_listen(process, tell))
@@ -116,18 +118,18 @@ async def _execute(folder: Path, families: Sequence[Family]) -> None:
 
     def ended() -> None:
         task.cancel()
-        hurry = threading.Timer(END_TIMEOUT_S, os._exit, (1,))
-        hurry.daemon = True
-        hurry.start()
+        watchdog = threading.Timer(END_TIMEOUT_S, os._exit, (1,))
+        watchdog.daemon = True
+        watchdog.start()
 
     watch_stdin(asyncio.get_running_loop(), ended)
     plan = read_plan(folder / PLAN_FILE)
-    told = os.dup(sys.stdout.fileno())
-    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # what a driver prints is for people
+    progress_fd = os.dup(sys.stdout.fileno())
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # keep driver output out of the protocol
 
     def tell(progress: Progress) -> None:
-        with contextlib.suppress(BrokenPipeError):  # nobody waits any more: the end is near
-            os.write(told, msgspec.json.encode(progress) + b"\n")
+        with contextlib.suppress(BrokenPipeError):  # the parent is gone, so shutdown follows
+            os.write(progress_fd, msgspec.json.encode(progress) + b"\n")
 
     await execute_both(
         plan,
@@ -139,4 +141,4 @@ async def _execute(folder: Path, families: Sequence[Family]) -> None:
 
 
 if __name__ == "__main__":
-    uvloop.run(_execute(Path(sys.argv[1]), [Family(each) for each in sys.argv[2:]]))
+    uvloop.run(_execute(Path(sys.argv[1]), [Family(name) for name in sys.argv[2:]]))

@@ -1,4 +1,4 @@
-"""A cluster that already runs somewhere, as a TOML file describes it (docs/systems.md has one)."""
+"""The site file: a TOML description of an attached cluster (example in docs/systems.md)."""
 
 import os
 import ssl
@@ -15,7 +15,7 @@ from replication.plan.files import read_toml
 Text = Annotated[str, Field(min_length=1)]
 Port = Annotated[int, Field(ge=1, le=65535)]
 Command = Literal["kill", "start", "stop", "pause", "resume", "cut", "heal"]
-OURS = ("node", "address", "peers")  # what stands for itself in every command
+OURS = ("node", "address", "peers")  # built-in placeholders of every command
 
 
 class _Table(BaseModel):
@@ -23,25 +23,25 @@ class _Table(BaseModel):
 
 
 class Tls(_Table):
-    """How a connection is encrypted. Files lie beside the one that names them."""
+    """TLS settings. Paths are relative to the site file."""
 
-    ca: Text = ""  # the file with the authority; "": those of this machine
-    certificate: Text = ""  # the client's, with its key
+    ca: Text = ""  # CA certificate file; "": the system's trust store
+    certificate: Text = ""  # client certificate file, which may include the key
     key: Text = ""
-    verify: bool = True  # whether a server has to prove who it is
+    verify: bool = True  # whether to verify the server's certificate
 
     @property
     def files(self) -> tuple[str, str, str]:
-        """The files with the authority, our key and our certificate, "" for each that is none."""
+        """The paths of the CA, the client key and the client certificate; "" for any not set."""
         return self.ca, self.key or self.certificate, self.certificate
 
     def named(self) -> dict[str, str]:
-        """Return the files by the key that names them."""
+        """Return the configured paths by their TOML key."""
         named = {"ca": self.ca, "certificate": self.certificate, "key": self.key}
         return {key: name for key, name in named.items() if name}
 
     def context(self) -> ssl.SSLContext:
-        """Return what Python's drivers take."""
+        """Return an SSL context for Python drivers."""
         context = ssl.create_default_context(cafile=self.ca or None)
         if self.certificate:
             context.load_cert_chain(self.certificate, self.key or None)
@@ -51,27 +51,27 @@ class Tls(_Table):
 
 
 class Site(_Table):
-    """Where a cluster runs, who we are there, and what may be done to it."""
+    """The addresses, credentials and fault commands of an attached cluster."""
 
     engine: Text
     prefix: Text  # of every key that is read or written
     nodes: Annotated[dict[Text, Text], Field(min_length=1)]  # name -> address, or address:port
     user: Text = ""
-    password_from: Text = ""  # the variable of the environment that has it
+    password_from: Text = ""  # the environment variable that holds the password
     database: Text = ""
-    sentinels: dict[Text, Port] | None = None  # of Redis: their ports, where not the usual one
+    sentinels: dict[Text, Port] | None = None  # Redis Sentinel ports, if not the default
     tls: Tls | None = None
-    # What else commands call a node: ``pod = { n1 = "etcd-0" }`` stands for {pod}.
+    # Custom placeholders for commands: ``pod = { n1 = "etcd-0" }`` defines {pod}.
     names: dict[Text, dict[Text, Text]] = {}
     faults: dict[Command, Text] = {}
 
     def command(self, command: Command, node: str, peers: Sequence[str] = ()) -> str:
-        """Return the line for it, "" if there is none. ``peers`` are addresses."""
-        words = {"node": node, "address": self.addresses[node], "peers": ",".join(peers)}
-        words |= {word: names[node] for word, names in self.names.items()}
+        """Return the shell command for ``node``, or "" if undefined. ``peers`` are addresses."""
+        placeholders = {"node": node, "address": self.addresses[node], "peers": ",".join(peers)}
+        placeholders |= {placeholder: names[node] for placeholder, names in self.names.items()}
         line = self.faults.get(command, "")
-        for word, meant in words.items():
-            line = line.replace(f"{{{word}}}", meant)
+        for placeholder, value in placeholders.items():
+            line = line.replace(f"{{{placeholder}}}", value)
         return line
 
     @property
@@ -80,23 +80,25 @@ class Site(_Table):
         return os.environ.get(self.password_from, "")
 
     def login(self) -> dict[str, Any]:
-        """Return who we are there, and in which database, in the words of most drivers."""
+        """Return the credentials and database as the keyword arguments that most drivers take."""
         named = {"user": self.user, "password": self.password, "database": self.database}
-        found: dict[str, Any] = {key: value for key, value in named.items() if value}
-        return found if self.tls is None else found | {"ssl": self.tls.context()}
+        arguments: dict[str, Any] = {key: value for key, value in named.items() if value}
+        return arguments if self.tls is None else arguments | {"ssl": self.tls.context()}
 
     @property
     def addresses(self) -> dict[str, str]:
-        """Where each node is, without its port."""
+        """The address of each node, without its port."""
         return {node: _split(place)[0] for node, place in self.nodes.items()}
 
     def ports(self, node: str, doors: Sequence[int]) -> dict[int, int]:
-        """Return the ports of a node by the usual ones: ``doors``, then that of a Sentinel."""
-        told = [_split(self.nodes[node])[1], (self.sentinels or {}).get(node)]
-        return {usual: int(port) for usual, port in zip(doors, told, strict=False) if port}
+        """Map default ports to a node's ports; ``doors`` has the database's, then Sentinel's."""
+        configured = [_split(self.nodes[node])[1], (self.sentinels or {}).get(node)]
+        return {
+            default: int(port) for default, port in zip(doors, configured, strict=False) if port
+        }
 
     def used(self) -> Iterator[str]:
-        """Yield the keys in use that not every driver takes."""
+        """Yield the configured keys that not every driver supports."""
         for key in ("user", "password_from", "database", "tls"):
             if getattr(self, key):
                 yield key
@@ -106,7 +108,7 @@ class Site(_Table):
             yield "sentinels"
 
     def lacking(self) -> Iterator[str]:
-        """Yield what this machine lacks to speak with the cluster."""
+        """Yield a message for each password variable or TLS file that this machine lacks."""
         if self.password_from and self.password_from not in os.environ:
             yield (
                 f"password_from: the environment has no {self.password_from}, expected: "
@@ -118,17 +120,19 @@ class Site(_Table):
 
 
 def read_site(file: Path) -> Site:
-    """Return what a file describes. Raises ConfigError with all that is wrong."""
+    """Parse a site file. Raises ConfigError with all problems."""
     try:
         site = Site.model_validate(read_toml(file))
     except ValidationError as error:
-        raise ConfigError([f"{file}: {_complaint(each)}" for each in error.errors()]) from None
-    if problems := [f"{file}: {each}" for each in _problems(site)]:
+        raise ConfigError(
+            [f"{file}: {_complaint(details)}" for details in error.errors()]
+        ) from None
+    if problems := [f"{file}: {problem}" for problem in _problems(site)]:
         raise ConfigError(problems)
     if site.tls is None:
         return site
-    beside = {key: str(file.parent / name) for key, name in site.tls.named().items()}
-    return site.model_copy(update={"tls": site.tls.model_copy(update=beside)})
+    paths = {key: str(file.parent / name) for key, name in site.tls.named().items()}
+    return site.model_copy(update={"tls": site.tls.model_copy(update=paths)})
 
 
 def _problems(site: Site) -> Iterator[str]:
@@ -149,7 +153,7 @@ def _problems(site: Site) -> Iterator[str]:
 
 
 def _split(place: str) -> tuple[str, str]:
-    """Return address and port, "" if it names none: "db", "db:5433", "::1" or "[::1]:5433"."""
+    """Return address and port ("" if absent) of "db", "db:5433", "::1" or "[::1]:5433"."""
     if place.startswith("["):
         address, _, rest = place[1:].partition("]")
         return address, rest.removeprefix(":")
@@ -160,6 +164,10 @@ def _split(place: str) -> tuple[str, str]:
 
 
 def _complaint(error: ErrorDetails) -> str:
-    place = ".".join(str(each) for each in error["loc"] if each != "[key]")
-    words = {"missing": "missing", "extra_forbidden": "unknown key", "literal_error": "unknown key"}
-    return f"{place}: {words.get(error['type'], error['msg'])}"
+    location = ".".join(str(part) for part in error["loc"] if part != "[key]")
+    messages = {
+        "missing": "missing",
+        "extra_forbidden": "unknown key",
+        "literal_error": "unknown key",
+    }
+    return f"{location}: {messages.get(error['type'], error['msg'])}"

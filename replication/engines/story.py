@@ -1,7 +1,7 @@
-"""What happened to a cluster and to the program that uses it, told beside a failed test.
+"""Timeline of a cluster and the application that uses it, shown next to a failed test.
 
-The cluster's part is known from inside: who was struck, who led. The program's part is what passed
-its doors: connections, and when something was sent and answered there.
+Faults and leader changes come from the cluster daemon. The application's behaviour is observed at
+the client proxy: its connections, and the times of requests and responses.
 """
 
 from collections.abc import Callable, Iterator
@@ -10,35 +10,35 @@ from dataclasses import dataclass, field
 from replication.wording.phrases import plural
 
 SECOND_NS = 1_000_000_000
-NOTICED_NS = SECOND_NS // 10  # within which nobody can be blamed for not knowing
+NOTICED_NS = SECOND_NS // 10  # grace period for a client to notice a closed connection
 
 
 @dataclass(eq=False, slots=True)
 class Link:
-    """One connection of the program with one node."""
+    """One connection between the application and a node."""
 
     node: str
-    has_data: bool  # whether the database itself is there, and not who watches it
+    has_data: bool  # False if it leads to a monitor, such as Sentinel, and not to the database
     ended_ns: int | None = None  # when the node's end was closed
 
 
 @dataclass(slots=True)
 class _Loss:
-    """A leader that was struck, and who came after it."""
+    """A fault that affected the leader, and the failover that followed."""
 
     node: str
     how: str  # "was killed"
-    moment: str  # at which exactly, "" if that is chance
+    moment: str  # the trigger that timed the fault; "" if there was none
     at_ns: int
     heir: str = ""
     led_ns: int = 0
-    answered_ns: int | None = None  # when a leader answered the program again
-    ended: int = 0  # connections of the program that ended with it: who listens there hears no more
+    answered_ns: int | None = None  # when a leader next responded to the application
+    ended: int = 0  # application connections closed by the fault; their subscribers miss events
 
 
 @dataclass(slots=True)
 class _Slip:
-    """Something that a program should not do after a failover, and how often it did."""
+    """One kind of application misbehaviour after a failover, and how often it occurred."""
 
     words: str
     first_ns: int
@@ -48,7 +48,7 @@ class _Slip:
 
 @dataclass(slots=True)
 class _Cut:
-    """A time in which the program reached no node."""
+    """An interval in which the application was partitioned from all nodes."""
 
     from_ns: int
     until_ns: int | None = None
@@ -56,46 +56,46 @@ class _Cut:
 
 @dataclass(slots=True)
 class Story:
-    """Collects what happens since the last ``begin``."""
+    """Records the events since the last ``begin``."""
 
     now_ns: Callable[[], int]
-    lapses: str = ""  # what a database ends when a client is silent
-    leader: str = ""  # at present
+    lapses: str = ""  # a sentence on what the database expires when a client is silent
+    leader: str = ""  # the current leader
     _begun_ns: int = 0
     _rows: list[tuple[int, str]] = field(default_factory=list)
     _losses: list[_Loss] = field(default_factory=list)
     _slips: dict[tuple[str, str], _Slip] = field(default_factory=dict)
     _cuts: list[_Cut] = field(default_factory=list)
-    _apart: dict[str, int] = field(default_factory=dict)  # nodes that are cut off, and since when
+    _apart: dict[str, int] = field(default_factory=dict)  # partitioned nodes, and since when
     _retired: dict[str, int] = field(default_factory=dict)  # former leaders, and since when
 
     def begin(self) -> None:
-        """Forget what was: another test begins."""
+        """Clear the timeline for the next test."""
         self._begun_ns = self.now_ns()
-        for each in (
+        for records in (
             self._rows,
             self._losses,
             self._slips,
             self._cuts,
             self._retired,
         ):
-            each.clear()
+            records.clear()
         if self.leader:
             self._rows.append((self._begun_ns, f"{self.leader} leads"))
 
     # The cluster.
 
     def note(self, words: str) -> None:
-        """Take down something that was done to the cluster."""
+        """Record an action on the cluster."""
         self._rows.append((self.now_ns(), words))
 
     def strikes(self, node: str, how: str, moment: str = "") -> None:
-        """Note that something begins to befall a node."""
+        """Record the start of a fault on ``node``, if it is the leader."""
         if node == self.leader:
             self._losses.append(_Loss(node, how, moment, self.now_ns()))
 
     def leads(self, node: str) -> None:
-        """Note who leads now, "" if nobody does."""
+        """Record the current leader; "" if there is none."""
         if node and node != self.leader:
             now_ns = self.now_ns()
             self._rows.append((now_ns, f"{node} leads"))
@@ -107,27 +107,27 @@ class Story:
         self.leader = node
 
     def cuts_off(self, nodes: list[str]) -> None:
-        """Note which nodes are cut off from the others now."""
+        """Record which nodes are currently partitioned from the others."""
         self._apart = {node: self._apart.get(node, self.now_ns()) for node in nodes}
 
     def cuts_clients(self, is_cut: bool) -> None:
-        """Note whether the program reaches any node now."""
+        """Record whether the application is currently partitioned from all nodes."""
         if is_cut:
             self._cuts.append(_Cut(self.now_ns()))
         elif self._cuts and self._cuts[-1].until_ns is None:
             self._cuts[-1].until_ns = self.now_ns()
 
-    # The program.
+    # The application.
 
     def ended(self, link: Link) -> None:
-        """Note that a node has closed a connection, or died."""
+        """Record that a node has closed a connection or died."""
         link.ended_ns = self.now_ns()
         for loss in self._losses:
             if link.has_data and link.node == loss.node:
                 loss.ended += link.ended_ns - loss.at_ns < NOTICED_NS
 
     def sent_in_vain(self, link: Link) -> None:
-        """Note that the program went on with a connection that had ended."""
+        """Record that the application sent data on a closed connection."""
         assert link.ended_ns is not None, "it has ended"
         if self.now_ns() - link.ended_ns < NOTICED_NS:
             return
@@ -135,7 +135,7 @@ class Story:
         self._slip("dead", link.node, ended)
 
     def answered(self, link: Link) -> None:
-        """Note that a node has answered the program."""
+        """Record that a node has responded to the application."""
         if not link.has_data:
             return
         if link.node == self.leader:
@@ -147,25 +147,25 @@ class Story:
             self._slip("apart", link.node, f"asked {link.node}, which was cut off at {since}")
         elif link.node in self._retired:
             since = self._at(self._retired[link.node])
-            words = f"asked {link.node}, which did not lead any more from {since} on"
-            self._slip("retired", link.node, words)
+            description = f"asked {link.node}, which did not lead any more from {since} on"
+            self._slip("retired", link.node, description)
 
     def _slip(self, kind: str, node: str, words: str) -> None:
         now_ns = self.now_ns()
-        known = self._slips.get((kind, node))
-        if known is None:
+        slip = self._slips.get((kind, node))
+        if slip is None:
             self._slips[kind, node] = _Slip(words, now_ns, now_ns)
         else:
-            known.last_ns, known.count = now_ns, known.count + 1
+            slip.last_ns, slip.count = now_ns, slip.count + 1
 
-    # Telling.
+    # Reporting.
 
     def _at(self, when_ns: int) -> str:
         return f"{(when_ns - self._begun_ns) / SECOND_NS:.1f} s"
 
     def told(self) -> list[str]:
-        """Return what happened since the test began: first what it comes to, then who led when."""
-        rows = [f"{self._at(when_ns):>8}  {words}" for when_ns, words in self._rows]
+        """Return the report for the current test: a summary, then the timeline."""
+        rows = [f"{self._at(when_ns):>8}  {text}" for when_ns, text in self._rows]
         summary = [*self._outages(), *self._slipped()]
         return [*summary, *([""] if summary else []), *rows]
 

@@ -1,9 +1,9 @@
-"""Where a cluster is on this machine: it has a street of its own, and its nodes are numbered.
+"""Allocates a loopback /24 address block and a port offset to each cluster.
 
-Node N of street K is at 127.77.K.N. Where each node has a machine of its own (``network``), that
-is its address on all of them, so what a database tells its clients is true for them too. Ports are
-some thousands above the usual ones: a program that listens at 0.0.0.0, as databases published by
-Docker do, would be in the way of ours, and ours in its.
+Node N of block K has the address 127.77.K.N. With network namespaces (``network``), that address is
+the same in all of them, so the addresses that a database advertises also work for its clients.
+Ports are a few thousand above the defaults, to avoid clashes with programs that listen on 0.0.0.0,
+as databases published by Docker do.
 """
 
 import socket
@@ -13,45 +13,45 @@ from dataclasses import dataclass
 from replication.errors import ReplicationError
 
 NUMBERS = range(1, 255)
-SHIFTS = (5_000, 4_000, 3_000, 2_000)  # below those that outgoing connections get
-# The second number of an address: as everybody is told it, and where there is a proxy between the
-# nodes, where a node listens itself and where its clients are let in.
+SHIFTS = (5_000, 4_000, 3_000, 2_000)  # keeps the ports below the ephemeral range
+# Second octet of a node's advertised address and, if there is a proxy between the nodes, of its
+# bind address and of its client proxy's address.
 TOLD, BOUND, DOOR = 77, 78, 79
 
 
 class NoStreet(ReplicationError):
-    """This machine has no place for another cluster."""
+    """No address block or port offset is free for another cluster."""
 
 
 @dataclass(frozen=True, slots=True)
 class Street:
-    """The addresses and ports of one cluster."""
+    """The address block and port offset of one cluster."""
 
     number: int = 0
-    shift: int = 0  # by which its ports are above the usual ones
+    shift: int = 0  # offset added to the default ports
 
     def address(self, house: int, kind: int = TOLD) -> str:
-        """Return the address of a node by its number."""
+        """Return the address with host number ``house``; ``kind`` is the second octet."""
         return f"127.{kind}.{self.number}.{house}"
 
 
 def take(ports: Iterable[int]) -> tuple[Street, socket.socket]:
-    """Return a street where these ports are free; it is ours until the socket is closed.
+    """Reserve an address block with these ports free, until the returned socket is closed.
 
-    The name of that socket belongs to the network of this process, as the addresses do.
+    The socket's abstract name is scoped to this process's network namespace, like the addresses.
     """
     for number in NUMBERS:
         claim = socket.socket(socket.AF_UNIX)
         try:
             claim.bind(f"\0replication street {number}")
-        except OSError:  # somebody else has it
+        except OSError:  # another cluster has this block
             claim.close()
             continue
         wanted = list(ports)
         for shift in SHIFTS:
-            street = Street(number, shift)
-            if all(_is_free(street.address(1), port + shift) for port in wanted):
-                return street, claim
+            block = Street(number, shift)
+            if all(_is_free(block.address(1), port + shift) for port in wanted):
+                return block, claim
         claim.close()
         raise NoStreet(f"programs of this machine listen at all ports that {wanted} could have")
     raise NoStreet(f"{len(NUMBERS)} clusters are up on this machine, and there is no more room")

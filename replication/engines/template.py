@@ -2,9 +2,9 @@
 
     replication run real-crash --side leader --leader NAME:backend
 
-Go through it from top to bottom and put your database in the place of the small one at its end. It
-has no replicas, so nobody can write while its leader is dead, and the report says so. When yours
-doesn't serve, read runs/latest/leader/n1/node.log.
+Work through it from top to bottom, and replace the example database at its end with yours. The
+example has no replicas, so it is unavailable for writes while its leader is down, and the report
+shows that. If your database does not start, read runs/latest/leader/n1/node.log.
 """
 
 import asyncio
@@ -26,19 +26,19 @@ PORT = 7400
 
 @dataclass(frozen=True, slots=True)
 class Settings:
-    """What can be set from outside: ``--set leader.NAME.synced=false``."""
+    """Settings that users can override: ``--set leader.NAME.synced=false``."""
 
     synced: bool = setting(True, "whether a write is on the disk before it is acknowledged")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what your database would refuse when it starts."""
+        """Yield a message for each setting that your database would reject at startup."""
         return ()
 
 
 class Database(Engine):
-    """One cluster: the programs that make a node, and how to ask one."""
+    """Adapter for one cluster: how to start a node and send it requests."""
 
-    # What has to be installed. Name its Debian packages too: `systems --get` fetches those.
+    # The required software. List its Debian packages too: `systems --get` downloads those.
     package = Package(programs=("python3",), memory_mb=30, start_s=1)
     failover = "Nobody replaces its leader."
 
@@ -48,11 +48,11 @@ class Database(Engine):
         return [[sys.executable, __file__, host.binds, str(host.port(PORT)), synced]]
 
     async def connect(self, host: Host) -> None:
-        """Raise anything as long as the node doesn't answer: this is tried again and again."""
+        """Raise any exception until the node responds; the caller retries."""
         await self._ask(host, "keys")
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        """Say who leads. Ask the node: only it knows whether it still does."""
+        """Report the role and the leader. Ask the node: only it knows whether it still leads."""
         await self._ask(host, "keys")
         leads = host.node == self._leader
         return control_pb2.NodeStatus(
@@ -62,18 +62,18 @@ class Database(Engine):
         )
 
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
-        """Return what this very node holds: at the end all nodes are compared."""
-        held = await self._ask(host, "keys")
-        return {key: Held(text) for key, text in held.items() if key.startswith(prefix)}
+        """Return this node's local data; the replicas are compared at the end of a run."""
+        stored = await self._ask(host, "keys")
+        return {key: Held(text) for key, text in stored.items() if key.startswith(prefix)}
 
     def owners(self, key: str) -> Sequence[str]:
-        """Return the nodes that are to hold a key. Leave this out if all are."""
+        """Return the nodes that should store a key. Omit this method if all nodes do."""
         return [self._leader]
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> Held | None:
-        """Read once, at this node."""
+        """Read from this node, without retries."""
         self._refuse_unless_leader(host)
         text = await self._ask(host, "read", key)
         return None if text is None else Held(text)
@@ -81,12 +81,12 @@ class Database(Engine):
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        """Write once; return when your database has acknowledged it."""
+        """Write without retries; return when your database has acknowledged the write."""
         self._refuse_unless_leader(host)
         await self._ask(host, "write", key, text)
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Write ``new`` if the key holds ``old``, at one moment; return whether it did."""
+        """Atomically write ``new`` if the key holds ``old``; return whether it was written."""
         self._refuse_unless_leader(host)
         return bool(await self._ask(host, "swap", key, old, new))
 
@@ -95,7 +95,7 @@ class Database(Engine):
         return next(iter(self.hosts))
 
     def _refuse_unless_leader(self, host: Host) -> None:
-        # Such an error says for certain that nothing happened. In doubt let the driver's error out.
+        # NotLeader guarantees that nothing happened. If in doubt, let the driver's error propagate.
         if host.node != self._leader:
             raise NotLeader(self._leader, 0)
 
@@ -112,7 +112,7 @@ class Database(Engine):
 
 
 def promises(settings: Settings, members: int) -> Promises:
-    """Return what your documentation promises; the checks hold it to that, and to no more."""
+    """Return your database's documented guarantees; the checkers verify only these."""
     return Promises(
         "Linearizable, and available as long as its only leader is.",
         one_order=True,
@@ -134,13 +134,13 @@ backend = Backend(
 )
 
 
-# The small database. Remove it once yours starts.
+# The example database. Remove it once yours starts.
 
 Answer = str | bool | dict[str, str] | None
 
 
 class Small:
-    """Texts by key, in the file ``data`` of the folder in which it runs."""
+    """A key-value store, persisted to the file ``data`` in its working directory."""
 
     def __init__(self, synced: bool) -> None:
         self._synced = synced
@@ -149,7 +149,7 @@ class Small:
         self._held: dict[str, str] = dict(map(json.loads, self._file))
 
     def answer(self, what: str, key: str = "", *texts: str) -> Answer:
-        """Do what one line asks for."""
+        """Execute one request."""
         if what == "keys":
             return self._held
         if what == "read":
@@ -163,9 +163,9 @@ class Small:
         return True
 
     async def talk(self, reader: asyncio.StreamReader, writer: asyncio.StreamWriter) -> None:
-        """Answer the one line that a connection brings."""
-        words = json.loads(await reader.readline())
-        writer.write(json.dumps(self.answer(*words)).encode() + b"\n")
+        """Serve a connection: one request line, one response line."""
+        request = json.loads(await reader.readline())
+        writer.write(json.dumps(self.answer(*request)).encode() + b"\n")
         await writer.drain()
         writer.close()
 

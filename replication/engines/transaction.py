@@ -1,4 +1,4 @@
-"""What a database is asked to do with several keys at one moment, or not at all."""
+"""Atomic multi-key transactions and their isolation levels."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -8,7 +8,7 @@ from replication.v1 import storage_pb2
 
 
 class Isolation(StrEnum):
-    """The levels of SQL, as databases call them. What they mean differs from one to the next."""
+    """SQL isolation levels by name. Their meaning differs between databases."""
 
     READ_COMMITTED = "read-committed"
     REPEATABLE_READ = "repeatable-read"
@@ -24,7 +24,7 @@ class Isolation(StrEnum):
         return f"Its transactions are at {self.words}{default}."
 
 
-# What a level means, by its name in ``Promises.isolation``.
+# Description of each isolation level, by its name in ``Promises.isolation``.
 KEPT = {
     "read-committed": "Transactions are read committed: one may overwrite what another has just "
     "changed.",
@@ -38,17 +38,17 @@ KEPT = {
 
 @dataclass(frozen=True, slots=True)
 class Transaction:
-    """Keys to read, or texts to write once all checks hold."""
+    """Keys to read, or values to write if all checks pass."""
 
     reads: Sequence[str] = ()
     level: storage_pb2.Consistency.ValueType = storage_pb2.CONSISTENCY_UNSPECIFIED
-    checks: Mapping[str, str | None] = field(default_factory=dict)  # what keys hold; None: nothing
+    checks: Mapping[str, str | None] = field(default_factory=dict)  # expected values; None: absent
     writes: Mapping[str, str] = field(default_factory=dict)
-    # Whose it is, if it stays open between its reads and its writes. Then the database itself
-    # watches over what was read, and there are no checks.
+    # The owning client, if the transaction stays open between its reads and its writes. The
+    # database then tracks the read set itself, and there are no checks.
     client: str = ""
 
     @property
     def local(self) -> bool:
-        """Whether the reads may be late."""
+        """Whether stale reads are allowed."""
         return self.level == storage_pb2.CONSISTENCY_LOCAL

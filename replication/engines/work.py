@@ -1,7 +1,8 @@
-"""From the requests of the storage API to texts under keys, which is all that a database is asked.
+"""Translates storage API requests into reads and writes of strings in a real database.
 
-A text says who wrote it, so that every read names the write that it shows: ``P c1:7|value``. A
-delete leaves one too (``D c1:7``): what became of it can be told, as on clusters of our own.
+Each stored string names its writer, so every read identifies the write that it observed: ``P
+c1:7|value``. A delete stores a tombstone (``D c1:7``), so its outcome can be checked as on the
+built-in clusters.
 """
 
 import asyncio
@@ -22,11 +23,11 @@ from replication.protocol import KeyRequest, NodeId, StorageResponse
 from replication.v1 import storage_pb2
 
 CHANGED = "the key holds another value"
-SEEN = b"seen"  # a context: a write that follows a read has seen what that had found
+SEEN = b"seen"  # causal context: marks a write as having seen the preceding read's result
 
 
 def text_of(request: KeyRequest) -> str:
-    """Return what a write leaves under its key."""
+    """Return the string that a write stores under its key."""
     assert not isinstance(request, storage_pb2.GetRequest), "a read leaves nothing"
     writer = f"{request.write_id.client_id}:{request.write_id.sequence}"
     if isinstance(request, storage_pb2.DeleteRequest):
@@ -35,7 +36,7 @@ def text_of(request: KeyRequest) -> str:
 
 
 def version_of(held: Held) -> storage_pb2.Version:
-    """Return the version that a text stands for."""
+    """Parse a stored string into a version."""
     head, _, value = held.text.partition("|")
     client, _, sequence = head[2:].rpartition(":")
     return storage_pb2.Version(
@@ -47,7 +48,7 @@ def version_of(held: Held) -> storage_pb2.Version:
 
 
 def value_of(request: KeyRequest) -> str:
-    """Return what a write of somebody who shares the database leaves: the value alone."""
+    """Return the string to store if applications share the database: the bare value."""
     if isinstance(request, storage_pb2.DeleteRequest):
         raise InvalidRequest("a real database deletes in its own way: use its own client")
     assert not isinstance(request, storage_pb2.GetRequest), "a read leaves nothing"
@@ -55,12 +56,12 @@ def value_of(request: KeyRequest) -> str:
 
 
 def plain_version(held: Held) -> storage_pb2.Version:
-    """Return the version that a text stands for, whoever has written it."""
+    """Return the version for a bare value, whose writer is unknown."""
     return storage_pb2.Version(value=held.text.encode(), timestamp_ns=held.timestamp_ns)
 
 
 class Store(Protocol):
-    """What is asked of an ``engine.Engine``, and in the same words of others."""
+    """The key-value operations that ``Work`` needs from an ``engine.Engine`` or another store."""
 
     @property
     def hosts(self) -> Mapping[str, Host]:
@@ -69,22 +70,22 @@ class Store(Protocol):
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> Held | None:
-        """Return what the key holds, None if nothing."""
+        """Return the value of ``key``, or None if it has none."""
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
     ) -> None:
-        """Let the key hold ``text``."""
+        """Set ``key`` to ``text``."""
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Let the key hold ``new`` if it holds ``old``; return whether it did."""
+        """Compare-and-set ``key`` from ``old`` to ``new``; return whether it was set."""
 
 
 Transact: TypeAlias = Callable[[Host, Transaction], Awaitable[Sequence[Held | None]]]
 
 
 class Work:
-    """Carries attempts to the nodes (``cluster.links.Nodes``), each in a task of its own."""
+    """Sends client attempts to the nodes (``cluster.links.Nodes``), each in its own task."""
 
     def __init__(
         self,
@@ -96,11 +97,11 @@ class Work:
         shared: bool = False,
         transact: Transact | None = None,
     ) -> None:
-        """``answers`` says whether a node is there to be asked.
+        """``answers`` returns whether a node is up.
 
-        With ``contexts`` writers tell what they had read, for databases in which a clock, and not
-        one order, decides which of two writes stays. Where other programs have ``shared`` the keys,
-        they hold nothing but their values. ``transact`` is the engine's, if it has transactions.
+        With ``contexts``, writers declare what they have read; this is for databases that order
+        writes by timestamp (last-write-wins). With ``shared``, applications use the same keys, so
+        only bare values are stored. ``transact`` is the engine's method, if it has transactions.
         """
         self._engine = engine
         self._at_once = transact
@@ -113,7 +114,7 @@ class Work:
         self._tasks: set[asyncio.Task[None]] = set()
 
     def submit(self, attempt: Attempt, sink: Sink) -> bool:
-        """Begin the attempt; False when its node is not there and nothing was sent."""
+        """Start the attempt; return False if its node is not up and nothing was sent."""
         if not self._answers(attempt.node):
             return False
         task = asyncio.create_task(self._attempt(attempt, sink))
@@ -122,7 +123,7 @@ class Work:
         return True
 
     async def close(self) -> None:
-        """Give up what is not answered yet."""
+        """Cancel all pending attempts."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -138,7 +139,7 @@ class Work:
             result = Unreachable(attempt.node)
         except TimeoutError:
             result = Indefinite("TIMEOUT", f"no answer from {attempt.node} in time")
-        except Exception as error:  # whatever a driver raises: the operation may have happened
+        except Exception as error:  # any other driver error: it may have taken effect
             result = Indefinite(type(error).__name__, str(error))
         sink.answered(attempt, result)
 
@@ -152,29 +153,30 @@ class Work:
             return response
         keys = self._keys(request.reads)
         reads = Transaction(keys, request.consistency, client=attempt.stays_open)
-        for held in await self._transact(attempt.node, reads):
-            seen = [] if held is None else [self._version_of(held)]
-            response.reads.add(versions=seen, context=self._context)
+        for stored in await self._transact(attempt.node, reads):
+            versions = [] if stored is None else [self._version_of(stored)]
+            response.reads.add(versions=versions, context=self._context)
         return response
 
     async def _write_all(
         self, node: NodeId, request: storage_pb2.TransactRequest, stays_open: str
     ) -> None:
-        """Compare the values, then let the database compare the whole texts, as in ``_swap``.
+        """Check the expected values, then have the database compare the full strings.
 
-        If the transaction is still open, the database itself knows what was read in it.
+        This works as in ``_swap``. An open transaction needs no checks: the database tracks its
+        reads.
         """
-        wanted = () if stays_open else request.checks
-        keys = self._keys(each.key for each in wanted)
-        found = await self._transact(node, Transaction(keys)) if keys else ()
+        requested = () if stays_open else request.checks
+        keys = self._keys(check.key for check in requested)
+        current = await self._transact(node, Transaction(keys)) if keys else ()
         checks = {}
-        for key, check, held in zip(keys, wanted, found, strict=True):
-            self._want(held, check.expected if check.HasField("expected") else None)
-            checks[key] = None if held is None else held.text
+        for key, check, stored in zip(keys, requested, current, strict=True):
+            self._want(stored, check.expected if check.HasField("expected") else None)
+            checks[key] = None if stored is None else stored.text
         texts = map(self._text_of, _one_by_one(request))
-        writes = dict(zip(self._keys(each.key for each in request.writes), texts, strict=True))
-        asked = Transaction((), request.consistency, checks, writes, stays_open)
-        await self._transact(node, asked)
+        writes = dict(zip(self._keys(write.key for write in request.writes), texts, strict=True))
+        transaction = Transaction((), request.consistency, checks, writes, stays_open)
+        await self._transact(node, transaction)
 
     def _keys(self, names: Iterable[str]) -> list[str]:
         return [self._prefix + name for name in names]
@@ -189,9 +191,11 @@ class Work:
         key, served = self._prefix + request.key, storage_pb2.Served(node=node)
         match request:
             case storage_pb2.GetRequest():
-                held = await engine.read(host, key, request.consistency)
-                found = [] if held is None else [self._version_of(held)]
-                return storage_pb2.GetResponse(versions=found, served=served, context=self._context)
+                stored = await engine.read(host, key, request.consistency)
+                versions = [] if stored is None else [self._version_of(stored)]
+                return storage_pb2.GetResponse(
+                    versions=versions, served=served, context=self._context
+                )
             case storage_pb2.CompareAndSetRequest():
                 await self._swap(node, key, request)
                 return storage_pb2.CompareAndSetResponse(served=served)
@@ -203,27 +207,27 @@ class Work:
     async def _swap(
         self, node: NodeId, key: str, request: storage_pb2.CompareAndSetRequest
     ) -> None:
-        """Compare the value, then let the database compare the whole text: it names its writer."""
+        """Check the value, then have the database compare the full string, writer included."""
         host = self._engine.hosts[node]
-        held = await self._engine.read(host, key, request.consistency)
-        self._want(held, request.expected if request.HasField("expected") else None)
-        old = None if held is None else held.text
+        stored = await self._engine.read(host, key, request.consistency)
+        self._want(stored, request.expected if request.HasField("expected") else None)
+        old = None if stored is None else stored.text
         if not await self._engine.swap(host, key, old, self._text_of(request)):
             raise Conflict(CHANGED)
 
     def _want(self, held: Held | None, expected: bytes | None) -> None:
-        """Raise Conflict unless a key holds the value ``expected``; None: there is to be none."""
-        found = None if held is None else self._version_of(held)
-        if expected != (None if found is None or found.tombstone else found.value):
+        """Raise Conflict unless ``held`` has the value ``expected``; None means absent."""
+        version = None if held is None else self._version_of(held)
+        if expected != (None if version is None or version.tombstone else version.value):
             raise Conflict(CHANGED)
 
 
 def _one_by_one(request: storage_pb2.TransactRequest) -> Iterable[KeyRequest]:
-    """Yield each write of a transaction as a request of its own."""
+    """Yield each write of a transaction as a separate request."""
     first = request.write_id
-    for later, each in enumerate(request.writes):
-        writer = storage_pb2.WriteId(client_id=first.client_id, sequence=first.sequence + later)
-        if each.HasField("value"):
-            yield storage_pb2.PutRequest(key=each.key, value=each.value, write_id=writer)
+    for offset, write in enumerate(request.writes):
+        writer = storage_pb2.WriteId(client_id=first.client_id, sequence=first.sequence + offset)
+        if write.HasField("value"):
+            yield storage_pb2.PutRequest(key=write.key, value=write.value, write_id=writer)
         else:
-            yield storage_pb2.DeleteRequest(key=each.key, write_id=writer)
+            yield storage_pb2.DeleteRequest(key=write.key, write_id=writer)

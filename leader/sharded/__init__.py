@@ -1,30 +1,32 @@
-"""Many Raft groups over the same nodes: each has a range of the keys, and a leader of its own.
+"""Sharded Raft: many Raft groups on the same nodes, each with a key range and its own leader.
 
-One leader can do no more than its node. Here the keys are divided into ranges, each node leads some
-of them, and more nodes do more work. CockroachDB, TiKV and YugabyteDB are built like this.
+A single leader is limited by the capacity of its node. Here the keys are divided into ranges and
+each node leads some of them, so throughput grows with the number of nodes. CockroachDB, TiKV and
+YugabyteDB are built like this.
 
-Read in this order: ``settings``, ``ranges`` (a range as the state of a group, and how it is
-divided), ``store`` (one store for all groups), ``group`` (a ``RaftCore`` whose clock can stand
-still), ``groups`` (who has a key, who is awake), ``post`` (one message per node, one write for
-all), ``peers`` (who lives), ``members`` (who is in the cluster), ``upkeep`` (sleep, splits,
-balance), ``core`` (the seam); ``invariants`` says what must hold at every step. The messages:
-``protos/leader/v1/sharded.proto``.
+Read in this order: ``settings``, ``ranges`` (the state machine of a range, and splits), ``store``
+(one store for all groups), ``group`` (a ``RaftCore`` whose clock can be paused), ``groups`` (key
+lookup and scheduling), ``post`` (batching of messages and writes), ``peers`` (failure detector),
+``members`` (membership and replica placement), ``upkeep`` (sleep, splits, leader balancing),
+``core`` (the ``Core`` interface); ``invariants`` states what must hold at every step. The messages
+are in ``protos/leader/v1/sharded.proto``.
 
-Each group is ``leader.raft`` as it is, with its promises: linearizable, and nothing acknowledged is
-lost. They hold for each key, and for transactions, within one range or over several.
+Each group runs ``leader.raft`` unchanged and has its guarantees: linearizability, and no loss of
+acknowledged writes. They hold for each key, and for transactions within one range or across
+several.
 
-* *Routing.* A node refuses what it does not lead, and names the leader and the first key of its
-  range (``NotLeader.first_key``); clients remember ranges. What was meant for a range that has lost
-  the key meanwhile is handed to the right one.
-* *Splits* happen under load, as an entry of the range's log (``ranges``). The node that led the old
-  range stands for election in the new one at once.
-* *Quiet groups* sleep, and cost nothing (``group``, ``upkeep``). A node that falls silent wakes the
-  groups that it leads, on all others.
-* *Members* join and leave: the first range has them in its log, and from them follows who is to
-  hold each of the others (``members``): all nodes, or ``replicas`` of them. No node leaves while it
-  is a voter of a range that has yet to follow the last change.
-* *What is left out.* Ranges are never joined. A node that a range has left keeps its old copy. A
-  split copies the upper part of the keys in one write.
+* *Routing.* A node rejects requests for ranges that it does not lead, and names the leader and the
+  first key of the range (``NotLeader.first_key``); clients cache ranges. A request whose key has
+  since moved to another range is passed to that range.
+* *Splits* are triggered by load, and are entries of the range's log (``ranges``). The leader of the
+  old range immediately starts an election in the new one.
+* *Idle groups* sleep (quiesce) and cost nothing (``group``, ``upkeep``). When a node is suspected,
+  all other nodes wake the groups that it leads.
+* *Membership.* The log of the first range records the cluster's members, and the placement of the
+  other ranges is derived from them (``members``): on all nodes, or on ``replicas`` of them. A node
+  cannot be removed while it is a voter of a range that has not yet adopted the last change.
+* *Limits.* Ranges are never merged. A node that is removed from a range keeps its old copy. A split
+  copies the upper part of the keys in one write.
 """
 
 from leader.raft.settings import DefaultRead

@@ -1,38 +1,41 @@
-"""Transactions over several ranges: two-phase commit between Raft groups.
+"""Cross-range transactions: two-phase commit between Raft groups.
 
-A transaction within one range is an entry of its log. For one over several:
+A transaction within one range is a single entry of its log. Across ranges:
 
-1. The leader of the range with the first key *coordinates*. It asks one range after the other to
-   *prepare*, from the last key to the first.
-2. That is an entry in the range's log. When it is applied, the keys are locked if they hold what is
-   expected, and the writes are kept beside. If a key is locked already, this waits.
-3. At the end the coordinator puts the *decision* into the log of its own range. The entry does this
-   range's part too, as if it was alone. Only then does the client hear of it.
-4. The others are told until each has written and unlocked its keys. Then the decision can go.
-5. With every heartbeat, a range with locked keys asks the one that decides. If there is no decision
-   and there can't be one any more, the keys are unlocked.
+1. The leader of the range with the first key is the *coordinator*. It asks the other ranges to
+   *prepare*, one at a time, from the last key to the first.
+2. A prepare is an entry in the participant's log. Applying it locks the keys if their checks pass,
+   and stores the pending writes. If a key is already locked, the prepare waits.
+3. The coordinator then appends the *decision* to the log of its own range. That entry also executes
+   this range's part, like a single-range transaction. Only then does the client get a reply.
+4. The decision is resent until each participant has written and unlocked its keys. Then it is
+   deleted.
+5. On every heartbeat, a range with locked keys asks the coordinator for the decision. If there is
+   none and none can be made any more, the keys are unlocked.
 
-*Atomic.* What was prepared and what was decided is in logs, so neither is lost. Only the leader
-that began a transaction decides it, and only in that term. A later leader has all decisions of the
-terms before its own: what it lacks was never decided, and no entry has to say so ("presumed abort":
-Mohan, Lindsay and Obermarck 1986).
+*Atomicity.* Prepares and decisions are in Raft logs, so neither is lost. Only the leader that began
+a transaction decides it, and only in that term. A later leader has all decisions of earlier terms:
+a transaction without one was never committed, so aborts need no log entry ("presumed abort": Mohan,
+Lindsay and Obermarck 1986).
 
-*Isolated.* A transaction takes place when it is decided. Around that moment its other keys are
-locked, for readers too, so nobody sees half of it. Reading several ranges is the same, with a
-linearizable read in the place of the decision: it shows that this leader still led after the last
-key was locked, so nobody had unlocked any.
+*Isolation.* A transaction takes effect when it is decided. Around that moment its other keys are
+locked, for readers too, so no client sees a partial result. A cross-range read works the same way,
+with a linearizable read in place of the decision: it proves that the coordinator was still leader
+after the last key was locked, so no lock had been released.
 
-*Never stuck.* Who holds a key waits only for keys before it, so somebody can always go on. A dead
-coordinator has a successor after an election, which knows what to answer. (Gray and Lamport,
-"Consensus on Transaction Commit", 2006, section 2: two-phase commit blocks without one.)
+*No deadlock or blocking.* A transaction that holds a lock waits only for smaller keys, so some
+transaction can always proceed. A failed coordinator is replaced by an election, and the new leader
+knows the outcome. (Gray and Lamport, "Consensus on Transaction Commit", 2006, section 2: two-phase
+commit blocks without such a successor.)
 
-*Once.* The decision is a write of the client in the first key's range, which knows it when it is
-sent again (dissertation §6.3). A late message may lock keys once more for what has long been done.
-So a lock has the index of its entry, a decision names its locks, and all others are given back.
+*Exactly once.* The decision is a client write in the first key's range, which detects a retry as a
+duplicate (dissertation §6.3). A late message may lock keys again for a finished transaction. So
+each lock carries the index of its entry, a decision lists its locks, and all other locks are
+released.
 
-A lock goes along when its range is divided. Decisions stay in the range whose name they have.
+On a split, a lock moves with its key. Decisions stay in the range that the transaction ID names.
 Spanner (OSDI 2012, section 4.2.1) does this between Paxos groups; CockroachDB and TiKV do it
-between Raft groups. They also keep old versions, so that reading needs no locks.
+between Raft groups. They also keep old versions (MVCC), so that reads need no locks.
 """
 
 from collections.abc import Mapping, Sequence
@@ -51,7 +54,7 @@ from replication.v1 import storage_pb2
 
 
 class Ask(Protocol):
-    """Gives a request to a group, with what its log is to say besides."""
+    """Submits a request to a group; ``extension`` is added to its log entry."""
 
     def __call__(
         self, group: Group, request_id: RequestId, request: Request, extension: bytes = b""
@@ -60,7 +63,7 @@ class Ask(Protocol):
 
 @dataclass(slots=True)
 class Attempt:
-    """A transaction over several ranges that this node coordinates."""
+    """A cross-range transaction that this node coordinates."""
 
     group: Group
     name: Name
@@ -68,19 +71,19 @@ class Attempt:
     body: storage_pb2.TransactRequest
     locks: dict[str, Lock] = field(default_factory=dict)
     reads: dict[str, storage_pb2.Version] = field(default_factory=dict)
-    conflict_key: str = ""  # another range has refused for this one
-    closing: bool = False  # its own range was asked, and will answer
-    decided_at: Index | None = None  # where the log has the decision
+    conflict_key: str = ""  # key whose check failed in another range
+    closing: bool = False  # submitted to the coordinator's own range, which will reply
+    decided_at: Index | None = None  # log index of the decision
 
     @property
     def leads(self) -> bool:
-        """Whether this node still leads as it did when this began."""
+        """Whether this node is still leader in the term in which the transaction began."""
         leader = self.group.core.leader
         return leader is not None and leader.term == self.name[1]
 
     @property
     def open(self) -> bool:
-        """Whether it may yet be decided."""
+        """Whether the transaction can still be decided."""
         applied_index = self.group.machine.applied_index
         return self.leads and (self.decided_at is None or applied_index < self.decided_at)
 
@@ -98,7 +101,7 @@ class Attempt:
 
 
 class Coordinator:
-    """See the module's docstring."""
+    """Coordinates the cross-range transactions whose first key is in a range this node leads."""
 
     def __init__(self, groups: Groups, letters: Letters, heartbeat_ns: int, ask: Ask) -> None:
         self._groups = groups
@@ -107,10 +110,10 @@ class Coordinator:
         self._ask = ask
         self._attempts: dict[RequestId, Attempt] = {}
 
-    # The client's side.
+    # Client requests.
 
     def begin(self, request_id: RequestId, request: Request) -> None:
-        """Take a transaction of a client, or go on with it."""
+        """Start or resume a client's transaction."""
         attempt = self._attempts.get(request_id)
         if attempt is not None:
             self._go_on(attempt)
@@ -122,8 +125,8 @@ class Coordinator:
         for key in keys:
             if groups.of(key) is group:
                 group.load.note(key)
-        here = group.keys  # it may end before a range that this node has never heard of
-        if groups.of(keys[-1]) is group and (here is None or keys[-1] in here):
+        key_range = group.keys  # may end before a range that this node does not know
+        if groups.of(keys[-1]) is group and (key_range is None or keys[-1] in key_range):
             self._ask(group, request_id, _reading(request, body, keys))
             return
         group.requests += 1
@@ -155,7 +158,7 @@ class Coordinator:
             self._letters.to_leaders(step, everybody)
             return
         attempt.closing = True
-        attempt.group.requests -= 1  # it counts again as what is asked now
+        attempt.group.requests -= 1  # counted again when it is submitted below
         own = [key for key in all_keys(body) if key not in attempt.locks]
         request, extension = _reading(attempt.request, body, own), b""
         if not body.reads:
@@ -174,59 +177,59 @@ class Coordinator:
         body: storage_pb2.TransactRequest,
         result: Response | OperationError,
     ) -> Response | OperationError | None:
-        """Return what a range's answer means for the whole; None: it goes on."""
+        """Translate a range's result into the transaction's result; None if it continues."""
         attempt, keys = self._attempts.get(request_id), group.keys
         own = [key for key in all_keys(body) if attempt is None or key not in attempt.locks]
         if isinstance(result, storage_pb2.TransactResponse) and body.reads:
-            met = group.machine.transactions.met(own)
-            if met is not None:
-                return Locked(met, writes=False)
+            locked_key = group.machine.transactions.met(own)
+            if locked_key is not None:
+                return Locked(locked_key, writes=False)
             if keys is not None and all(key in keys for key in own):
                 return _joined(body, own, result, {} if attempt is None else attempt.reads)
             result = _not_leader(group)
         leads = group.core.leader is not None and (attempt is None or attempt.leads)
         if isinstance(result, NotLeader) and leads and keys is not None and own[0] in keys:
-            # Only other keys have gone to another range meanwhile.
+            # A split has moved some keys to another range, but not the first one.
             self.reopen(request_id)
             return None
         return result
 
     def reopen(self, request_id: RequestId) -> None:
-        """Let a transaction go on that its own range has not decided."""
+        """Reopen a transaction that its own range has not decided."""
         attempt = self._attempts.get(request_id)
         if attempt is not None:
             attempt.group.requests += 1
             attempt.closing, attempt.decided_at = False, None
 
     def end(self, request_id: RequestId, result: Response | OperationError) -> None:
-        """The client hears of it: tell the other ranges."""
+        """Send the outcome to the participants when the client gets its reply."""
         attempt = self._attempts.get(request_id)
         if attempt is None:
             return
-        unsure = isinstance(result, OperationError) and not result.definite
-        if unsure and attempt.decided_at is not None:
-            return  # It may be decided yet, here or by the next leader. They will ask.
+        indefinite = isinstance(result, OperationError) and not result.definite
+        if indefinite and attempt.decided_at is not None:
+            return  # This leader or the next may still commit it; the participants will ask.
         del self._attempts[request_id]
         decision = attempt.group.machine.transactions.decided.get(attempt.name)
         self._letters.to_leaders(decision or attempt.step(Transaction.STEP_ABORT))
 
-    # The other ranges' side.
+    # Messages from participants.
 
     def prepared(self, step: Transaction) -> None:
-        """Take the answer of a range that was to prepare."""
+        """Handle a participant's response to PREPARE."""
         attempt = self._attempts.get(step.number)
         if attempt is None or attempt.name != name_of(step) or attempt.closing:
             return
         before = len(attempt.locks)
         for lock in step.locks:
             attempt.locks.setdefault(lock.key, lock)
-        attempt.reads.update((each.key, each.version) for each in step.reads)
+        attempt.reads.update((read.key, read.version) for read in step.reads)
         attempt.conflict_key = step.conflict_key
         if step.conflict_key or len(attempt.locks) > before:
             self._go_on(attempt)
 
     def asked(self, sender: NodeId, step: Transaction) -> None:
-        """Say what was decided, if that is certain."""
+        """Answer a participant's query for the outcome, if the outcome is certain."""
         group = self._groups.named(step.group)
         leader = None if group is None else group.core.leader
         if group is None or leader is None or not leader.readable or leader.term < step.term:
@@ -234,28 +237,28 @@ class Coordinator:
         decision = group.machine.transactions.decided.get(name_of(step))
         attempt = self._attempts.get(step.number)
         answer = step_of(name_of(step), Transaction.STEP_ABORT, step.locks)
-        if decision is not None and any(each in decision.locks for each in step.locks):
+        if decision is not None and any(lock in decision.locks for lock in step.locks):
             answer.step = Transaction.STEP_COMMIT
         elif attempt is not None and attempt.name == name_of(step) and attempt.open:
             return
         self._letters.to(sender, answer)
 
     def done(self, step: Transaction) -> None:
-        """Note that a range has done its part."""
+        """Record that a participant has applied the commit."""
         group = self._groups.named(step.group)
         if group is not None and name_of(step) in group.machine.transactions.decided:
             self._letters.log(group, step)
 
     def tend(self) -> None:
-        """Ask and tell again, with every heartbeat."""
+        """On every heartbeat, expire transactions and resend prepares and decisions."""
         late_ns = self._groups.now.monotonic_ns + self._heartbeat_ns
         for request_id, attempt in [*self._attempts.items()]:
             if attempt.closing:
                 if attempt.decided_at is not None and not attempt.open:
-                    del self._attempts[request_id]  # the client was answered before
+                    del self._attempts[request_id]  # the client already has a reply
             elif attempt.leads and attempt.request.deadline_ns <= late_ns:
-                late = Overloaded("other transactions, or a range without a leader, held it up")
-                self._groups.take(attempt.group, [Reply(request_id, late)])
+                error = Overloaded("other transactions, or a range without a leader, held it up")
+                self._groups.take(attempt.group, [Reply(request_id, error)])
             elif attempt.missing or not attempt.leads:
                 self._go_on(attempt, everybody=True)
         for group in self._groups.led:
@@ -264,9 +267,9 @@ class Coordinator:
 
 
 def _reading(request: Request, body: storage_pb2.TransactRequest, keys: Sequence[str]) -> Request:
-    """Return what a range is asked for: of a read these keys, and never an old state.
+    """Return the request for one range: a read is limited to ``keys`` and made linearizable.
 
-    Ranges that lag behind by different times would not show one moment.
+    Stale reads from ranges with different replication lag would not form a consistent snapshot.
     """
     if not body.reads:
         return request
@@ -284,7 +287,7 @@ def _joined(
     answer: storage_pb2.TransactResponse,
     others: Mapping[str, storage_pb2.Version],
 ) -> storage_pb2.TransactResponse:
-    """Return what was read of all keys, in the order of the request."""
+    """Merge the reads of all ranges, in the order of the request."""
     read = dict(zip(own, answer.reads, strict=True))
     joined = storage_pb2.TransactResponse(served=answer.served)
     for key in body.reads:

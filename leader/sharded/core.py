@@ -1,6 +1,6 @@
-"""One node of a sharded cluster: it brings requests, messages and time to its groups.
+"""One node of a sharded cluster: dispatches requests, messages and timers to its groups.
 
-What a turn brings about leaves in ``flush``, joined (``post``).
+All effects of a turn are batched (``post``) and returned by ``flush``.
 """
 
 from collections.abc import Iterable
@@ -55,7 +55,7 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 LEADING = ("append_entries", "install_snapshot")  # only a leader sends these
 FIRST_KEYS = b"first_keys"
-COMMAND_NS = 5_000_000_000  # for what a node asks of its groups
+COMMAND_NS = 5_000_000_000  # timeout of a node's internal commands to its groups
 
 
 class ShardedCore:
@@ -72,12 +72,12 @@ class ShardedCore:
         self._rng = rng
         self._effects: list[Effect] = []  # of the node, not of a group
         self._requests: dict[RequestId, Request] = {}  # not answered yet
-        self._numbers = count(-1, -1)  # of what the node itself asks its groups
+        self._numbers = count(-1, -1)  # IDs of internal commands, all negative
         self._change: Change | None = None
-        self._beats = False  # in this turn
+        self._beats = False  # whether to send a node heartbeat in this turn
         self._dismissals: list[tuple[NodeId, sharded_pb2.Members]] = []
 
-    # The seam.
+    # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """See ``Core``. Raises CorruptStore when the state of a group contradicts itself."""
@@ -85,12 +85,12 @@ class ShardedCore:
         groups.now = now
         life = begin_life(saved, now.wall_ns)
         self._life = life.number
-        # The setting may be another one by now; the ranges that it made are not.
+        # The stored initial ranges take precedence: the setting may have changed since.
         stored = saved.get(META, FIRST_KEYS)
         first_keys = settings.first_keys if stored is None else stored.decode().split(",")
-        kept = Put(META, FIRST_KEYS, ",".join(first_keys).encode())
-        self._effects.append(Persist([life.record, kept]))
-        others = [each for each in self._first_members if each != self._node]
+        first_keys_record = Put(META, FIRST_KEYS, ",".join(first_keys).encode())
+        self._effects.append(Persist([life.record, first_keys_record]))
+        others = [node for node in self._first_members if node != self._node]
         self._peers = Peers(others, settings.election_timeout_min_ns, now.monotonic_ns)
         self._handover = Handover(groups, self._numbers, self._command_group, self._reply)
         self._members = Members(groups, self._peers, settings.replicas, self._command_group)
@@ -113,28 +113,28 @@ class ShardedCore:
         if gone_ns is not None:
             self._observe(event_pb2.Event(peer_trusted=event_pb2.PeerTrusted(peer=sender)))
             groups.wake_led_by(sender, gone_ns)
-            groups.wake_led_by(self._node)  # it may lack something, and nobody would tell it
-        for each in message.groups:
-            group = groups.heard_of(each.group, each.message)
+            groups.wake_led_by(self._node)  # the sender may need to catch up
+        for envelope in message.groups:
+            group = groups.heard_of(envelope.group, envelope.message)
             if group is None:
                 continue
-            kind = each.message.WhichOneof("kind")
+            kind = envelope.message.WhichOneof("kind")
             if kind == "request_vote":
-                gone = self._members.answer(group, sender)
-                if gone is not None:
-                    self._dismissals.append((sender, gone))
+                dismissal = self._members.answer(group, sender)
+                if dismissal is not None:
+                    self._dismissals.append((sender, dismissal))
             elif kind in LEADING:
                 group.dismissed = False
             groups.wake(group)
-            groups.take(group, group.core.receive(group.now(now), sender, each.message))
+            groups.take(group, group.core.receive(group.now(now), sender, envelope.message))
         for members in message.members:
             self._members.hear(members)
             self._peers.note_led(sender, message.ranges_led)
         for step in message.transactions:
             self._hear(sender, step)
-        for word in message.sleeps:
-            group = groups.named(word.group)
-            if group is not None and not group.asleep and group.may_sleep(sender, word):
+        for notice in message.sleeps:
+            group = groups.named(notice.group)
+            if group is not None and not group.asleep and group.may_sleep(sender, notice):
                 groups.put_to_sleep(group)
         return []
 
@@ -176,7 +176,7 @@ class ShardedCore:
         return earliest(self._upkeep.due_ns, self.groups.due_ns)
 
     def flush(self, now: Instant) -> list[Effect]:
-        """See ``Core``. Everything leaves from here."""
+        """See ``Core``. All effects are returned from here."""
         groups = self.groups
         groups.now = now
         turns = groups.flush()
@@ -184,16 +184,16 @@ class ShardedCore:
         self._queue.look()
         effects, self._effects = self._effects, []
         dismissals, self._dismissals = self._dismissals, []
-        everybody: list[NodeId] = []
+        recipients: list[NodeId] = []
         heartbeat = None
         if self._beats:
-            self._beats, everybody = False, [*self._peers]
+            self._beats, recipients = False, [*self._peers]
             heartbeat = sharded_pb2.ShardedMessage(
                 members=[self._members.known], ranges_led=len(groups.led)
             )
         sleeps = self._upkeep.take_sleeps()
-        letters = self._letters.take()
-        return effects + join(turns, self._life, sleeps, everybody, heartbeat, dismissals, letters)
+        steps = self._letters.take()
+        return effects + join(turns, self._life, sleeps, recipients, heartbeat, dismissals, steps)
 
     def status(self) -> control_pb2.NodeStatus:
         """See ``Core``. ``leader`` leads the range of the first key, ``term`` is the highest."""
@@ -211,28 +211,28 @@ class ShardedCore:
             backend="sharded",
             role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
             serving=groups[0].holds
-            and all(each.core.known_leader for each in groups if each.holds),
+            and all(group.core.known_leader for group in groups if group.holds),
             term=max(replica.term for replica in replicas),
             leader=groups[0].core.known_leader,
             peers=[
-                control_pb2.PeerStatus(node=each, alive=each not in self._peers.silent)
-                for each in self._peers
+                control_pb2.PeerStatus(node=peer, alive=peer not in self._peers.silent)
+                for peer in self._peers
             ],
             keys=sum(len(replica.machine) for replica in replicas),
             counters=counters,
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        """See ``Core``: what this node has applied. Of a key's owners the leader comes first."""
+        """See ``Core``: the applied state of this node. A key's owners list the leader first."""
         groups = [*self.groups]
         for group, following in zip_longest(groups, groups[1:]):
             if not group.holds:
                 continue
             leader = group.core.known_leader
-            for each in group.core.contents():
-                if following is None or each.key < following.name:
-                    each.owners[:] = sorted(each.owners, key=lambda node: node != leader)
-                    yield each
+            for item in group.core.contents():
+                if following is None or item.key < following.name:
+                    item.owners[:] = sorted(item.owners, key=lambda node: node != leader)
+                    yield item
 
     def replication_progress(self, *, everything: bool) -> list[LogProgress]:
         """See ``replication.node.progress``."""
@@ -244,10 +244,10 @@ class ShardedCore:
             for log in group.core.replication_progress(everything=everything)
         ]
 
-    # Requests of clients.
+    # Client requests.
 
     def _begin(self, request_id: RequestId) -> None:
-        """Take an operation, or take it up again if nobody has answered it."""
+        """Start an operation, or retry it if it is still unanswered."""
         request = self._requests.get(request_id)
         if request is None:
             return
@@ -276,19 +276,21 @@ class ShardedCore:
     def _ask(
         self, group: Group, request_id: RequestId, request: Request, extension: bytes = b""
     ) -> None:
-        """Submit a request to a group. A follower that slept sleeps on if it can refuse at once."""
+        """Submit a request to a group. A sleeping follower that rejects it at once stays asleep."""
         groups, slept = self.groups, group.asleep
         groups.wake(group)
         group.requests += 1
-        asked = Request(request.body, group.deadline_ns(request.deadline_ns))
-        groups.take(group, group.core.submit(group.now(groups.now), request_id, asked, extension))
+        group_request = Request(request.body, group.deadline_ns(request.deadline_ns))
+        groups.take(
+            group, group.core.submit(group.now(groups.now), request_id, group_request, extension)
+        )
         if slept and group.core.leader is None and not group.requests:
             groups.put_to_sleep(group)
         else:
             group.busy_ns = groups.now.monotonic_ns
 
     def _answer(self, group: Group, reply: Reply) -> Effect | None:
-        """Return the reply as the client gets it, None if another group is asked in its place."""
+        """Return the reply for the client, or None if it is internal, deferred or retried."""
         group.requests -= 1
         request_id, result = reply.request_id, reply.result
         if request_id < 0:
@@ -308,8 +310,8 @@ class ShardedCore:
             late_ns = request.deadline_ns - self._settings.heartbeat_ns
             if self.groups.now.monotonic_ns < late_ns:
                 self._coordinator.reopen(request_id)
-                again = partial(self._begin, request_id)
-                self._queue.add(request_id, answer.key, answer.writes, again, late_ns)
+                retry = partial(self._begin, request_id)
+                self._queue.add(request_id, answer.key, answer.writes, retry, late_ns)
                 return None
             answer = Overloaded(answer.message)
         if answer is None:
@@ -320,7 +322,7 @@ class ShardedCore:
             if self.groups.of(first_key(request.body)) is not group:
                 self._begin(request_id)
                 return None
-            # A node that was removed may have raised its term since: that would outdo true hints.
+            # A removed node may have raised its term since, which would override valid hints.
             term = answer.term if group.holds else 0
             answer = NotLeader(self._whom_to_ask(group, answer), term, group.name)
         elif not isinstance(answer, OperationError):
@@ -335,29 +337,29 @@ class ShardedCore:
         body: StorageRequest,
         result: Response | OperationError,
     ) -> Response | OperationError | None:
-        """Return what the answer of a group means for the client; None: it is to go on."""
+        """Translate a group's result into the client's result; None if the request continues."""
         if isinstance(body, storage_pb2.TransactRequest):
             return self._coordinator.answered(group, request_id, body, result)
         key, keys = body.key, group.keys
         if isinstance(result, storage_pb2.GetResponse):
             if keys is None or key not in keys:
-                # It was read where the key is no more, or where it has not come to yet.
+                # The key has moved out of this range, or the range has not arrived yet.
                 leader = group.core.known_leader
                 result = NotLeader("" if leader == self._node else leader, group.core.replica.term)
             elif not self._settings.reads_locally(body.consistency):
-                met = group.machine.transactions.met((key,))
-                return result if met is None else Locked(key, writes=False)
+                locked_key = group.machine.transactions.met((key,))
+                return result if locked_key is None else Locked(key, writes=False)
         return result
 
     def _whom_to_ask(self, group: Group, refusal: NotLeader) -> NodeId:
-        """Return who leads a group; where this node has left it, somebody who is to know."""
+        """Return the group's leader or, if this node is not a member, a live replica to ask."""
         if group.holds:
             return refusal.leader
         owners = self._members.owners(group).voters
-        there = [each for each in owners if each not in (self._node, *self._peers.silent)]
-        return there[0] if there else ""
+        alive = [node for node in owners if node not in (self._node, *self._peers.silent)]
+        return alive[0] if alive else ""
 
-    # Commands: of an operator, and of this node for its groups.
+    # Operator commands, and this node's internal commands to its groups.
 
     def _command(self, request_id: RequestId, request: Request) -> None:
         command = request.body
@@ -373,21 +375,21 @@ class ShardedCore:
             self._ask(self.groups.first, request_id, request)
 
     def _endangers(self, command: control_pb2.CommandRequest) -> bool:
-        """Whether a range might lose its majority with the node that is to go."""
-        gone = command.remove_member.node or command.replace_member.node
-        leads = self.groups.first.core.leader is not None  # who does not names the leader
-        return bool(gone) and leads and self._members.relies_on(gone)
+        """Whether a range might lose its majority if the command removes a node."""
+        removed = command.remove_member.node or command.replace_member.node
+        leads = self.groups.first.core.leader is not None  # a follower redirects instead
+        return bool(removed) and leads and self._members.relies_on(removed)
 
     def _command_group(
         self, group: Group, command: control_pb2.CommandRequest, number: RequestId | None = None
     ) -> None:
-        """Give a command of this node to a group that is led here."""
+        """Submit an internal command to a group that this node leads."""
         deadline_ns = self.groups.now.monotonic_ns + COMMAND_NS
         number = next(self._numbers) if number is None else number
         self._ask(group, number, Request(command, deadline_ns))
 
     def _tend_change(self) -> None:
-        """Answer an operator when all ranges have the new members, or when time is up."""
+        """Reply to the operator once all ranges have the new members, or at the deadline."""
         change, groups = self._change, self.groups
         if change is None:
             return

@@ -1,9 +1,8 @@
-"""One Raft group on one node: an ordinary ``RaftCore``, with a clock that can stand still.
+"""One Raft group on one node: an ordinary ``RaftCore`` with a clock that can be paused.
 
-A group that nobody asks for sleeps: its clock stands, so neither heartbeats nor elections are ever
-due, and the core knows nothing of it. All that Raft promises by the clock is safe with followers
-whose clocks stand, since they keep their word for longer. A leader whose clock stood has no lease
-when it wakes.
+An idle group sleeps: its clock is paused, so no heartbeat or election timer fires, and the core is
+unaware of it. Pausing a follower's clock is safe for Raft's time-based guarantees, because the
+follower only refuses votes for longer. A leader whose clock was paused loses its lease on waking.
 """
 
 from collections import deque
@@ -15,14 +14,14 @@ from leader.sharded.ranges import KeyRange, RangeMachine
 from leader.v1 import sharded_pb2
 from replication.protocol import Effect, Instant, NodeId
 
-SAMPLE = 100  # of the keys that were asked for last; the range is divided in their middle
+SAMPLE = 100  # number of recently requested keys; a range is split at their median
 
 
 class GroupLeader(Leader):
-    """A leader that sends heartbeats when its node says so: all groups at once."""
+    """A leader whose heartbeats are triggered by its node, for all groups at once."""
 
     def beat(self) -> None:
-        """Let a heartbeat leave with the next flush."""
+        """Send a heartbeat with the next flush."""
         self._heartbeat_due_ns = self.replica.now_ns
 
 
@@ -32,7 +31,7 @@ class GroupCore(RaftCore):
     leader_type = GroupLeader
 
     def is_forgotten_learner(self, now: Instant) -> bool:
-        """Return whether this node has no vote and no leader tells it anything."""
+        """Return whether this node is a non-voter that has lost contact with the leader."""
         silent_ns = now.monotonic_ns - self._last_contact_ns
         votes = self.replica.node in self.replica.configuration.all_voters
         return not votes and silent_ns >= self._settings.election_timeout_max_ns
@@ -40,7 +39,7 @@ class GroupCore(RaftCore):
 
 @dataclass(slots=True)
 class Load:
-    """What a leader was asked since it last looked."""
+    """The requests to a range since its load was last measured."""
 
     since_ns: int
     requests: int = 0
@@ -52,9 +51,9 @@ class Load:
         self.keys.append(key)
 
     def middle(self, keys: KeyRange) -> str | None:
-        """Return the key that divides the load in two, None if one key has all of it."""
-        asked = sorted(each for each in self.keys if each in keys)
-        upper = [each for each in asked[len(asked) // 2 :] if each > asked[0]]
+        """Return the key that splits the load in half, or None if one key has all of it."""
+        requested = sorted(key for key in self.keys if key in keys)
+        upper = [key for key in requested[len(requested) // 2 :] if key > requested[0]]
         return upper[0] if upper else None
 
 
@@ -64,15 +63,15 @@ class Group:
     def __init__(self, name: str, core: GroupCore, now_ns: int) -> None:
         self.name = name
         self.core = core
-        self.effects: list[Effect] = []  # of the present turn
-        self.requests = 0  # that are not answered yet
+        self.effects: list[Effect] = []  # of the current turn
+        self.requests = 0  # number of unanswered requests
         self.load = Load(now_ns)
-        self.dismissed = False  # it was told that it is no member, and has heard no leader since
-        self.rate = 0.0  # requests per second, as its leader counted last
-        self.busy_ns = now_ns  # when it was last asked for, or woken
+        self.dismissed = False  # notified of its removal, and no leader contact since
+        self.rate = 0.0  # requests per second, as last measured by the leader
+        self.busy_ns = now_ns  # time of the last request or wake-up
         self._now = self._node_now = Instant(0, 0)
-        self._behind_ns = 0  # how much less time has passed here than on the node
-        self._asleep_ns: int | None = None  # since when
+        self._behind_ns = 0  # lag of this group's clock behind the node's
+        self._asleep_ns: int | None = None  # when it went to sleep; None while awake
 
     @property
     def machine(self) -> RangeMachine:
@@ -83,7 +82,7 @@ class Group:
 
     @property
     def keys(self) -> KeyRange | None:
-        """The range as this node has applied it; None: it has nothing of the group yet."""
+        """The range as this node has applied it; None if it has no state of the group yet."""
         return self.machine.keys
 
     @property
@@ -94,7 +93,7 @@ class Group:
 
     @property
     def asleep(self) -> bool:
-        """Whether its clock stands."""
+        """Whether the group's clock is paused."""
         return self._asleep_ns is not None
 
     def now(self, node_now: Instant) -> Instant:
@@ -106,7 +105,7 @@ class Group:
         return self._now
 
     def deadline_ns(self, node_ns: int) -> int:
-        """Return a moment of the node's clock on that of this group."""
+        """Convert a time on the node's clock to this group's clock."""
         return node_ns - self._behind_ns
 
     def take_effects(self) -> list[Effect]:
@@ -115,16 +114,16 @@ class Group:
         return effects
 
     def wake_at(self) -> int | None:
-        """Return when it wants to act, by the node's clock."""
+        """Return the time of the group's next timer on the node's clock, or None."""
         due_ns = self.core.wake_at()
         return None if due_ns is None or self.asleep else due_ns + self._behind_ns
 
     def sleep(self, now_ns: int) -> None:
-        """Stop the clock."""
+        """Pause the clock."""
         self._asleep_ns = now_ns
 
     def wake(self, now_ns: int, silent_ns: int = 0) -> None:
-        """Let the clock go on; the leader's node has been silent for the last ``silent_ns``."""
+        """Resume the clock; the leader's node has been silent for the last ``silent_ns``."""
         assert self._asleep_ns is not None, "it sleeps"
         self._behind_ns += max(0, now_ns - self._asleep_ns - silent_ns)
         self._asleep_ns = None
@@ -133,12 +132,12 @@ class Group:
             self.core.leader.lease.lapse()
 
     def beat(self) -> None:
-        """Let a heartbeat leave with the next flush, if this node leads."""
+        """Send a heartbeat with the next flush, if this node is the leader."""
         if isinstance(self.core.leader, GroupLeader):
             self.core.leader.beat()
 
     def is_level(self, silent: set[NodeId]) -> bool:
-        """Return whether this leader has nothing to do, but for followers on ``silent`` nodes."""
+        """Return whether this leader is idle and all followers not in ``silent`` are caught up."""
         leader, replica = self.core.leader, self.core.replica
         if leader is None or self.requests or leader.commands.transfer is not None:
             return False
@@ -146,21 +145,21 @@ class Group:
             return False
         last_index = replica.log.last_index
         return replica.commit_index == last_index and all(
-            each.match_index == last_index or each.node in silent
-            for each in leader.followers.values()
+            follower.match_index == last_index or follower.node in silent
+            for follower in leader.followers.values()
         )
 
     def sleep_word(self) -> sharded_pb2.Sleep:
-        """Return what a leader tells its followers when it goes to sleep."""
+        """Return the notice that a leader sends to its followers when it goes to sleep."""
         replica = self.core.replica
         return sharded_pb2.Sleep(
             group=self.name, term=replica.term, commit_index=replica.commit_index
         )
 
     def may_sleep(self, sender: NodeId, word: sharded_pb2.Sleep) -> bool:
-        """Return whether this follower is as far as its leader, which sleeps from now on.
+        """Return whether this follower has caught up with its leader, which is going to sleep.
 
-        Else it stays awake, misses its leader and wakes it by asking for votes.
+        If not, it stays awake, times out, and wakes the leader by requesting votes.
         """
         core, replica = self.core, self.core.replica
         return (

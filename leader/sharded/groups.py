@@ -1,7 +1,7 @@
-"""The groups of one node: which one has a key, which are awake, and what they want done.
+"""The Raft groups of one node: key lookup, scheduling, and collection of their effects.
 
-They are called in any order in a turn. No two of them rely on each other, except that a group may
-begin with a split that another one applies.
+Within a turn, groups are called in any order. They are independent, except that one group may be
+created by a split that another applies.
 """
 
 from bisect import bisect_right, insort
@@ -31,23 +31,23 @@ from replication.protocol import (
 )
 from replication.v1 import event_pb2
 
-# What groups tell of themselves and the history is to have: the rest is of one group among many.
+# Group events that are recorded in the history; the others are dropped as per-group detail.
 TOLD = frozenset(("log_truncated", "snapshot_taken", "snapshot_sent", "snapshot_installed"))
-# A group that is new here is heard of by one of these.
+# Message kinds that create a group that this node does not know yet.
 OPENING = frozenset(("request_vote", "append_entries", "install_snapshot"))
 
-# What a group without keys may have on the disk beside its term: a part of a snapshot.
+# Erases a partial snapshot: all that a group without keys may have on disk besides its term.
 _CLEAR: list[Write] = [
     Erase(snapshots.SPACE, b"", None),
     Erase(log.META, snapshots.INCOMING, snapshots.INCOMING + b"\0"),
 ]
 
-# Returns what stands in the place of a group's reply; None: another group is asked.
+# Maps a group's reply to the effect to emit; None if there is none yet (e.g. it was rerouted).
 Answer: TypeAlias = Callable[[Group, Reply], Effect | None]
 
 
 class Groups:
-    """See the module's docstring. ``now`` is the time of the present turn."""
+    """All groups of one node. ``now`` is the time of the current turn."""
 
     machine_type = RangeMachine
 
@@ -56,8 +56,8 @@ class Groups:
     ) -> None:
         self.node = membership.node
         self.now = Instant(0, 0)
-        self.splits = 0  # that a group led here has made
-        # What each group did in the last turn, for whoever checks it.
+        self.splits = 0  # splits made by groups that this node leads
+        # The effects of each group in the last turn, for the invariant checker.
         self.turns: list[tuple[Group, list[Effect]]] = []
         self._membership = membership
         self._settings = settings
@@ -65,10 +65,10 @@ class Groups:
         self._answer = answer
         self._led: dict[str, Group] = {}
         self._of: dict[str, Group] = {}
-        self._names: list[str] = []  # in order
-        self._due: dict[str, int] = {}  # when groups that are awake want to act
-        self._called: dict[str, Group] = {}  # in this turn, and not flushed since
-        self._spoke: dict[str, Group] = {}  # in this turn
+        self._names: list[str] = []  # sorted
+        self._due: dict[str, int] = {}  # next timer of each awake group
+        self._called: dict[str, Group] = {}  # called in this turn and not flushed since
+        self._spoke: dict[str, Group] = {}  # groups whose effects were collected in this turn
 
     def __len__(self) -> int:
         return len(self._of)
@@ -79,7 +79,7 @@ class Groups:
 
     @property
     def first(self) -> Group:
-        """The group of the first keys: every node has it."""
+        """The group of the first range, which every node has."""
         return self._of[""]
 
     @property
@@ -89,28 +89,28 @@ class Groups:
 
     @property
     def awake(self) -> list[Group]:
-        """The groups that want to act some time."""
+        """The groups that have a pending timer."""
         return [self._of[name] for name in self._due]
 
     @property
     def due_ns(self) -> int | None:
-        """When the first of them does."""
+        """The time of the earliest pending timer, or None."""
         return min(self._due.values(), default=None)
 
     def of(self, key: str) -> Group:
-        """Return the group that has ``key``: of those that this node has heard of, the last one
-        that begins at it or before."""
+        """Return the group for ``key``: the last known group that starts at or before it."""
         return self._of[self._names[bisect_right(self._names, key) - 1]]
 
     def named(self, name: str) -> Group | None:
-        """Return the group of this name, if this node has heard of it."""
+        """Return the group with this name, or None if this node does not know it."""
         return self._of.get(name)
 
     def heard_of(self, name: str, message: raft_pb2.RaftMessage) -> Group | None:
-        """Return the group that ``message`` is for, or None.
+        """Return the group that ``message`` is for, creating it if necessary, or None.
 
-        Others may have applied a split that this node has not come to, or that it is to get with a
-        snapshot. It may vote already, but knows no members, so it does not stand for election.
+        Peers may have applied a split that this node has not reached yet, or will receive in a
+        snapshot. The new group can already vote, but it has no configuration, so it does not start
+        elections.
         """
         group = self._of.get(name)
         if group is None and message.WhichOneof("kind") in OPENING:
@@ -120,21 +120,21 @@ class Groups:
         return group
 
     def start(self, saved: Saved, first_keys: list[str]) -> None:
-        """Begin with what is on the disk, and with the ranges that are there from the start."""
-        found = parts(saved)
+        """Start the groups that are on disk and those of the initial ranges."""
+        stored = parts(saved)
         ranges = map(KeyRange, first_keys, [*first_keys[1:], None])
-        first = dict(zip(first_keys, ranges, strict=True))
-        begun = []
-        for name in sorted({*first, *found}):
-            core = self._make_core(first.get(name))
+        initial = dict(zip(first_keys, ranges, strict=True))
+        started = []
+        for name in sorted({*initial, *stored}):
+            core = self._make_core(initial.get(name))
             group = self._add(name, core)
-            begun.append((group, core.start(group.now(self.now), found.get(name, Written()))))
-        # Splits that are applied again find the groups that they once made.
-        for group, effects in begun:
+            started.append((group, core.start(group.now(self.now), stored.get(name, Written()))))
+        # Add all groups first, so that a replayed split finds the group that it created.
+        for group, effects in started:
             self.take(group, effects)
 
     def _make_core(self, keys: KeyRange | None) -> GroupCore:
-        """Return the core of a group; what has no keys yet has no members either."""
+        """Create the core of a group; a group without a range has no members either."""
         membership = self._membership if keys is not None else Membership(self.node, ())
         members = raft_pb2.Configuration(voters=membership.members)
         make_machine = partial(self.machine_type, keys=keys, members=members)
@@ -148,7 +148,7 @@ class Groups:
     # Turns.
 
     def take(self, group: Group, effects: list[Effect]) -> None:
-        """Take what a group wants done after it was called; it is flushed before the turn ends."""
+        """Collect the effects of a call to a group, and mark it for flushing in this turn."""
         self._called[group.name] = group
         self._gather(group, effects)
 
@@ -171,14 +171,14 @@ class Groups:
                 group.effects.append(effect)
 
     def wake_due(self) -> None:
-        """Give the time to the groups that wait for it."""
+        """Run the groups whose timers have expired."""
         now_ns = self.now.monotonic_ns
         for name in [name for name, due_ns in self._due.items() if due_ns <= now_ns]:
             group = self._of[name]
             self.take(group, group.core.wake(group.now(self.now)))
 
     def flush(self) -> list[tuple[str, list[Effect]]]:
-        """End the turn: return what each group wants done, with its name."""
+        """End the turn: return the name and the effects of each group."""
         while self._called:
             group = self._called.pop(next(iter(self._called)))
             if not group.asleep:
@@ -198,7 +198,7 @@ class Groups:
     # Sleep.
 
     def wake(self, group: Group, silent_ns: int = 0) -> None:
-        """Let a group go on; its leader's node has been silent for the last ``silent_ns``."""
+        """Resume a sleeping group; its leader's node has been silent for the last ``silent_ns``."""
         if group.asleep:
             group.wake(self.now.monotonic_ns, silent_ns)
             self._called[group.name] = group
@@ -210,14 +210,14 @@ class Groups:
                 self.wake(group, silent_ns)
 
     def put_to_sleep(self, group: Group) -> None:
-        """Let a group rest until somebody asks for it."""
+        """Put a group to sleep until a request or a message wakes it."""
         group.sleep(self.now.monotonic_ns)
         self._due.pop(group.name, None)
 
     # Splits.
 
     def _bear(self, parent: Group, birth: Birth) -> None:
-        """Begin a group with the upper part of ``parent``, unless it has got further already."""
+        """Create the group for the upper part of ``parent``, unless it already has a state."""
         keys = birth.machine.keys
         assert keys is not None, "it has a range"
         group = self._of.get(keys.start)
@@ -237,14 +237,14 @@ class Groups:
         self.take(group, core.start(group.now(self.now), Written(state), led=False))
         leader = parent.core.leader
         if leader is not None and leader.term == birth.term:
-            # The others are about to apply the split too: nobody else need be waited for.
+            # The followers are about to apply the split too, so skip the election timeout.
             self.take(group, core.stand(group.now(self.now)))
             self.splits += 1
             split = event_pb2.RangeSplit(first_key=parent.name, at=group.name, rate=parent.rate)
             parent.effects.append(Observe(event_pb2.Event(range_split=split)))
 
     def _leave_empty(self, group: Group) -> tuple[Term, NodeId]:
-        """End a core that has no keys yet; return the term that it is in and its vote there."""
+        """Shut down a core that has no range yet; return its term and its vote."""
         core = group.core
         core.requests.redirect_reads(core.known_leader)
         self.take(group, core.replica.take_effects())

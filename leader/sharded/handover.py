@@ -1,4 +1,4 @@
-"""An operator asks a node to let others lead its groups."""
+"""Transfers the leadership of all groups that a node leads, on an operator's command."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import dataclass
@@ -13,14 +13,14 @@ from replication.v1 import control_pb2, storage_pb2
 @dataclass(slots=True)
 class _Asked:
     request_id: RequestId
-    waiting: set[RequestId]  # for the answers of the groups
-    groups: int  # so many
-    stay: int = 0  # so many could not be handed over
-    failed: OperationError | None = None  # why
+    waiting: set[RequestId]  # transfers that the groups have not answered yet
+    groups: int  # number of transfers started
+    stay: int = 0  # number of transfers that failed
+    failed: OperationError | None = None  # error of the last failed transfer
 
 
 class Handover:
-    """See the module's docstring. One at a time."""
+    """Runs one leadership transfer command at a time."""
 
     def __init__(
         self,
@@ -29,7 +29,7 @@ class Handover:
         command: Callable[[Group, control_pb2.CommandRequest, RequestId], None],
         reply: Callable[[Reply], None],
     ) -> None:
-        """``command`` gives a group that is led here a command, under one of the ``numbers``."""
+        """``command`` submits a command to a group led here, with an ID from ``numbers``."""
         self._groups = groups
         self._numbers = numbers
         self._command = command
@@ -37,7 +37,7 @@ class Handover:
         self._asked: _Asked | None = None
 
     def begin(self, request_id: RequestId, to: NodeId) -> None:
-        """Let ``to``, or whoever is best placed, lead every group that is led here."""
+        """Transfer every group that this node leads to ``to``, or if empty to the best follower."""
         if self._asked is not None:
             self._reply(Reply(request_id, Overloaded("leadership is being handed over")))
             return
@@ -51,25 +51,25 @@ class Handover:
             self._end(self._asked)
 
     def moved(self, number: RequestId, result: Response | OperationError) -> None:
-        """Take what came of one group's handover; the operator hears when all have answered."""
-        asked = self._asked
-        if asked is None or number not in asked.waiting:
-            return  # it was for balance, or for members
-        asked.waiting.remove(number)
+        """Record the result of one group's transfer; reply to the operator after the last one."""
+        pending = self._asked
+        if pending is None or number not in pending.waiting:
+            return  # an internal command for leader balancing or membership
+        pending.waiting.remove(number)
         if isinstance(result, OperationError):
-            asked.stay += 1
-            asked.failed = result
-        if not asked.waiting:
-            self._end(asked)
+            pending.stay += 1
+            pending.failed = result
+        if not pending.waiting:
+            self._end(pending)
 
     def _end(self, asked: _Asked) -> None:
         self._asked = None
         moved = asked.groups - asked.stay
         some = f"{moved} of " if asked.stay else ""
         ranges = "range" if asked.groups == 1 else "ranges"
-        words = f"{self._groups.node} has handed over {some}{asked.groups} {ranges}"
+        summary = f"{self._groups.node} has handed over {some}{asked.groups} {ranges}"
         served = storage_pb2.Served(node=self._groups.node)
-        done = control_pb2.CommandResponse(served=served, words=words)
-        # A refusal says that nothing happened.
+        response = control_pb2.CommandResponse(served=served, words=summary)
+        # An error must mean that nothing changed, so partial success is not one.
         refusal = None if moved else asked.failed
-        self._reply(Reply(asked.request_id, refusal or done))
+        self._reply(Reply(asked.request_id, refusal or response))

@@ -1,10 +1,9 @@
-"""What holds at every step of a sharded cluster: Raft's invariants in each group, and one range for
-each key.
+"""Invariants of a sharded cluster: Raft's in each group, and exactly one range for each key.
 
-The groups' logs say what the ranges are. A new group's log goes on where the split stands, so its
-history begins with that of the group that it came from.
+The groups' logs define the ranges. A new group's log continues from the index of the split, so its
+history starts with that of its parent.
 
-A broken property raises AssertionError with the property's name, the nodes and the places.
+A violation raises AssertionError with the name of the property, the nodes and the positions.
 """
 
 from collections.abc import Iterable, Sequence
@@ -25,7 +24,7 @@ from replication.v1 import control_pb2, storage_pb2
 
 
 class RangeState(CommittedState):
-    """The committed state of one range, and what the range was at each index."""
+    """The committed state of one range, and its bounds at each index."""
 
     def __init__(self, settings: ShardedSettings, machine: RangeMachine) -> None:
         super().__init__(settings)
@@ -38,13 +37,13 @@ class RangeState(CommittedState):
 
     @property
     def keys(self) -> KeyRange:
-        """The range after all that is committed."""
+        """The range after all committed entries."""
         return self._ranges[-1][1]
 
     def keys_at(self, index: Index) -> KeyRange | None:
-        """Return the range after entry ``index``, None if that is older than the group."""
-        found = [keys for since, keys in self._ranges if since <= index]
-        return found[-1] if found else None
+        """Return the range after entry ``index``, or None if the group did not exist yet."""
+        ranges = [keys for since, keys in self._ranges if since <= index]
+        return ranges[-1] if ranges else None
 
     def commit(self, index: Index, data: bytes) -> None:
         """Apply the next entry."""
@@ -59,25 +58,25 @@ class RangeState(CommittedState):
         if entry.HasField("transact") or not entry.extension:
             return super()._keys_of(entry)
         command = sharded_pb2.RangeCommand.FromString(entry.extension)
-        return [each.key for each in command.transaction.locks]
+        return [lock.key for lock in command.transaction.locks]
 
     def version_at(self, key: str, index: Index) -> storage_pb2.Version | None:
-        """Return what ``key`` held after entry ``index``: nothing if it was not of this range."""
+        """Return the version of ``key`` after entry ``index``; None if outside the range."""
         keys = self.keys_at(index)
         return super().version_at(key, index) if keys is not None and key in keys else None
 
     def take_births(self) -> list[tuple[Index, "RangeState"]]:
-        """Return the ranges that came out of this one, each with the index of its split."""
+        """Return the ranges that were split off this one, each with the index of its split."""
         births = self._machine.take_births()
         return [(birth.index, RangeState(self._settings, birth.machine)) for birth in births]
 
 
-# Of each group that was called in a step: what is to be checked when it has left the node.
+# For each group called in a step: the checks to run once its effects have left the node.
 Token: TypeAlias = list[tuple[str, RaftCore, Step]]
 
 
 class ShardedInvariants:
-    """All properties of one cluster; fulfils ``replication.simulation.watching.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.watching.Watcher``."""
 
     def __init__(self, settings: ShardedSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings
@@ -85,7 +84,7 @@ class ShardedInvariants:
         self._of: dict[str, RaftInvariants] = {}
         self._states: dict[str, RangeState] = {}  # of the groups whose first state is committed
         self._cores: dict[tuple[NodeId, str], RaftCore] = {}
-        # By node and identity of a read, which is kept so that its identity stays its own.
+        # Keyed by node and ``id()`` of a read. The read is retained so that its id is not reused.
         self._asked: dict[tuple[NodeId, int], tuple[RaftInvariants, RequestBody]] = {}
         self._clock_ppm: dict[NodeId, int] = {}
         self._void = False  # a disk was wiped
@@ -95,40 +94,40 @@ class ShardedInvariants:
             self._begin(name, RangeState(settings, machine), [])
 
     def _named(self, name: str) -> RaftInvariants:
-        found = self._of.get(name)
-        if found is None:
-            found = self._of[name] = RaftInvariants(self._settings, self._nodes)
+        checker = self._of.get(name)
+        if checker is None:
+            checker = self._of[name] = RaftInvariants(self._settings, self._nodes)
             for node, ppm in self._clock_ppm.items():
-                found.clock_runs(node, ppm)
-        return found
+                checker.clock_runs(node, ppm)
+        return checker
 
     def _begin(self, name: str, state: RangeState, committed: list[tuple[bytes, int]]) -> None:
         self._states[name] = state
         self._named(name).inherit(committed, state)
 
     def _having(self, key: str) -> str:
-        """Return the name of the group that has ``key``, by all that is committed."""
+        """Return the name of the group that owns ``key`` according to the committed state."""
         return max(name for name in self._states if name <= key)
 
     def _look_for_births(self, name: str) -> None:
         state = self._states.get(name)
         births = [] if state is None else state.take_births()
-        for index, born in births:
-            self._begin(born.keys.start, born, self._of[name].committed(index))
+        for index, child in births:
+            self._begin(child.keys.start, child, self._of[name].committed(index))
         if births:
-            ranges = [self._states[each].keys for each in sorted(self._states)]
-            assert [each.end for each in ranges] == [*(each.start for each in ranges[1:]), None], (
+            ranges = [self._states[start].keys for start in sorted(self._states)]
+            assert [keys.end for keys in ranges] == [*(keys.start for keys in ranges[1:]), None], (
                 f"Each key has one range: after a split of {name!r} they are {ranges}"
             )
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
         """See ``RaftInvariants``."""
         self._clock_ppm[node] = ppm
-        for each in self._of.values():
-            each.clock_runs(node, ppm)
+        for checker in self._of.values():
+            checker.clock_runs(node, ppm)
 
     def started(self, node: NodeId, core: Core) -> None:
-        """A life begins: nothing that was let out may be missing."""
+        """Check that a starting node has lost nothing that it had exposed to others."""
         assert isinstance(core, ShardedCore), "these are the invariants of ShardedCore"
         groups = [*core.groups]
         for name in sorted(self._of.keys() - {group.name for group in groups}):
@@ -140,46 +139,47 @@ class ShardedInvariants:
             self._look_for_births(group.name)
 
     def _shown_by(self, group: Group, parent: str) -> Index:
-        """Return up to where ``group``, on a disk, shows that ``parent`` was committed.
+        """Return the index up to which the stored ``group`` proves that ``parent`` committed.
 
-        It was born by a split that nobody has heard of yet.
+        This applies to a group from a split that has not been visible outside its node; otherwise
+        the result is 0.
         """
         state = self._states.get(parent)
-        unheard = group.keys is not None and group.name not in self._states
-        born_there = unheard and state is not None and group.name in state.keys
-        return group.core.replica.snapshots.index if born_there else 0
+        unknown = group.keys is not None and group.name not in self._states
+        is_child = unknown and state is not None and group.name in state.keys
+        return group.core.replica.snapshots.index if is_child else 0
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Note what a linearizable read has to see."""
+        """Record the state that a linearizable read must observe."""
         if not isinstance(body, control_pb2.CommandRequest) and is_read(body):
-            found = self._of[self._having(first_key(body))]
-            self._asked[node, id(body)] = found, body
-            found.submitted(node, body)
+            checker = self._of[self._having(first_key(body))]
+            self._asked[node, id(body)] = checker, body
+            checker.submitted(node, body)
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
-        """Check the logs; return what is to be checked when it has left the node."""
+        """Check the logs; return the checks to run once the effects have left the node."""
         assert isinstance(core, ShardedCore), "these are the invariants of ShardedCore"
         token: Token = []
-        # A group comes behind the one that it was born of: its name does.
-        for group, done in sorted(core.groups.turns, key=lambda turn: turn[0].name):
+        # Sorting by name puts each group after its parent.
+        for group, group_effects in sorted(core.groups.turns, key=lambda turn: turn[0].name):
             invariants = self._named(group.name)
             if self._cores.get((node, group.name)) is not group.core:
                 self._cores[node, group.name] = group.core
                 invariants.replaced(node)
-            step = invariants.stepped(node, group.core, done)
+            step = invariants.stepped(node, group.core, group_effects)
             if step is not None:
                 token.append((group.name, group.core, step))
         return token or None
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Check what others may hear of from now on."""
+        """Check the state that is now visible outside the node."""
         assert isinstance(token, list), "the token is what stepped returned"
         for name, group_core, step in token:
             self._of[name].released(node, group_core, step)
             self._look_for_births(name)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check that the key was of the range that answered, and what a read saw."""
+        """Check that the answering range owned the key, and that a read's result is valid."""
         if self._void or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
         assert not isinstance(body, control_pb2.CommandRequest), "a command gets its own response"
@@ -194,10 +194,10 @@ class ShardedInvariants:
         invariants.replied(node, body, result)
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
-        """A disk that forgets is outside of what Raft tolerates: nothing is checked any more."""
+        """Stop checking after a disk is wiped, which is outside Raft's fault model."""
         self._void = self._void or wiped
-        for each in self._of.values():
-            each.stopped(node, wiped)
+        for checker in self._of.values():
+            checker.stopped(node, wiped)
 
 
 def invariants(settings: ShardedSettings, nodes: tuple[NodeId, ...]) -> ShardedInvariants:

@@ -1,4 +1,4 @@
-"""What nodes say to each other about transactions, and where a step goes into a log."""
+"""Sends two-phase commit messages between nodes, and appends them to the logs of ranges."""
 
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
@@ -8,10 +8,10 @@ from replication.protocol import NodeId
 
 
 class Letters:
-    """The steps of transactions that leave with the next flush.
+    """Outbox of transaction steps, sent with the next flush.
 
-    What a node tells itself it hears in its next turn: only then is on its disk what that is based
-    on, as it is for everybody else who hears it.
+    A step that a node sends to itself is delivered in its next turn. Only then is the state that
+    the step depends on durable, as it is when other nodes receive it.
     """
 
     def __init__(self, groups: Groups, peers: Peers) -> None:
@@ -25,11 +25,11 @@ class Letters:
         self._written.append((node, step))
 
     def to_leaders(self, step: Transaction, everybody: bool = False) -> None:
-        """Send a step to who leads the ranges of its keys; to everybody if that is not known."""
-        self._to({self._leader(self._groups.of(each.key)) for each in step.locks}, step, everybody)
+        """Send a step to the leaders of its keys' ranges; broadcast it if one is unknown."""
+        self._to({self._leader(self._groups.of(lock.key)) for lock in step.locks}, step, everybody)
 
     def to_decider(self, step: Transaction) -> None:
-        """Send a step to who leads the range that decides."""
+        """Send a step to the leader of the coordinating range."""
         group = self._groups.named(step.group)
         self._to({"" if group is None else self._leader(group)}, step)
 
@@ -43,9 +43,9 @@ class Letters:
         return group.core.known_leader if group.holds else ""
 
     def log(self, group: Group, step: Transaction) -> bool:
-        """Put a step into the log of a range that is led here; return False if that takes none now.
+        """Append a step to the log of a range; return False if this node cannot append now.
 
-        Then the step will come again.
+        In that case the step will be resent.
         """
         leader = group.core.leader
         if leader is None or leader.refusal() is not None:
@@ -56,7 +56,7 @@ class Letters:
         return True
 
     def take(self) -> list[tuple[NodeId, Transaction]]:
-        """Return what other nodes are to get."""
+        """Empty the outbox: return the steps for other nodes, and queue those for this node."""
         written, self._written = self._written, []
         node = self._groups.node
         self._own += [step for to, step in written if to == node]
@@ -64,10 +64,10 @@ class Letters:
 
     @property
     def waiting(self) -> bool:
-        """Whether this node has told itself something."""
+        """Whether steps that this node sent to itself await delivery."""
         return bool(self._own)
 
     def take_own(self) -> list[Transaction]:
-        """Return what this node has told itself before the last flush."""
+        """Return the steps that this node sent to itself before the last flush."""
         own, self._own = self._own, []
         return own

@@ -1,10 +1,11 @@
-"""What a range knows of transactions over several ranges: locks, prepared writes, and decisions.
+"""A range's state for cross-range transactions: locks, prepared writes and commit decisions.
 
-It is a part of the range's state. Only entries of its log change it, so it is the same on all
-nodes, and survives restarts, new leaders, snapshots and splits. The protocol is in ``coordinator``.
+It is part of the range's state machine. Only log entries change it, so it is the same on all
+replicas and survives restarts, leader changes, snapshots and splits. The protocol is described in
+``coordinator``.
 
-A key that a transaction will write is locked for everybody else, one that it has read or checked is
-locked for writers. Who meets a lock changes nothing, and waits (``queue``).
+A transaction has an exclusive lock on the keys that it will write, and a shared lock on those that
+it has read or checked. A request that conflicts with a lock changes nothing and waits (``queue``).
 """
 
 from collections.abc import Container, Iterable, Iterator
@@ -23,41 +24,41 @@ Versions: TypeAlias = dict[str, storage_pb2.Version]
 
 
 class Range(Protocol):
-    """Some keys."""
+    """A set of keys that supports ``in``."""
 
     def __contains__(self, key: str, /) -> bool: ...
 
 
 class Locked(Overloaded):
-    """A transaction has locked the key. Clients hear of it only if their time is up."""
+    """A transaction has locked the key. Clients see this error only near their deadline."""
 
     def __init__(self, key: str, writes: bool) -> None:
-        """``writes``: who has met the lock wants to write the key."""
+        """``writes`` is true if the blocked request wants to write the key."""
         super().__init__(f"a transaction has locked {key}: try again")
         self.key = key
         self.writes = writes
 
 
 def name_of(step: Transaction) -> Name:
-    """Return what tells a transaction from all others."""
+    """Return the unique ID of the step's transaction."""
     return step.group, step.term, step.number
 
 
 def step_of(
     name: Name, kind: Transaction.Step.ValueType, locks: Iterable[Lock] = ()
 ) -> Transaction:
-    """Return a step of the transaction of this name."""
+    """Build a two-phase commit message for the transaction ``name``."""
     group, term, number = name
     return Transaction(group=group, term=term, number=number, step=kind, locks=locks)
 
 
 def all_keys(body: storage_pb2.TransactRequest) -> list[str]:
-    """Return every key that a transaction names, once, in order."""
-    return sorted({*keys_of(body), *(each.key for each in body.checks)})
+    """Return the distinct keys of a transaction, sorted."""
+    return sorted({*keys_of(body), *(check.key for check in body.checks)})
 
 
 def first_key(body: StorageRequest) -> str:
-    """Return the key whose range answers."""
+    """Return the key that determines which range serves the request."""
     return all_keys(body)[0] if isinstance(body, storage_pb2.TransactRequest) else body.key
 
 
@@ -65,55 +66,58 @@ class Prepared:
     """A transaction that has locked keys here and waits for its decision."""
 
     def __init__(self, step: Transaction) -> None:
-        written = {each.key for each in step.request.writes}
+        written = {write.key for write in step.request.writes}
         self.step = step  # PREPARE, with the index of its entry in every lock
         self.index: Index = step.locks[0].index
-        self.keys = {each.key: each.key in written for each in step.locks}
+        self.keys = {lock.key: lock.key in written for lock in step.locks}
 
     def is_meant(self, locks: Iterable[Lock]) -> bool:
-        """Return whether ``locks`` name one of these: a late message may have prepared it anew."""
-        return any(each.key in self.keys and each.index in (0, self.index) for each in locks)
+        """Return whether ``locks`` match this prepare; a late message may have repeated it."""
+        return any(lock.key in self.keys and lock.index in (0, self.index) for lock in locks)
 
 
 class Transactions:
-    """See the module's docstring."""
+    """The prepared and the decided transactions of one range."""
 
     def __init__(self) -> None:
         self.prepared: dict[Name, Prepared] = {}
-        self.decided: dict[Name, Transaction] = {}  # COMMIT, for the locks of other ranges
+        self.decided: dict[Name, Transaction] = {}  # COMMITs that other ranges must still apply
         self._answers: list[Transaction] = []
 
     def __bool__(self) -> bool:
         return bool(self.prepared or self.decided)
 
     def met(self, keys: Iterable[str], writing: Container[str] = ()) -> str | None:
-        """Return one of ``keys`` that is locked for who reads them, and writes some; or None."""
+        """Return the first of ``keys`` with a conflicting lock, or None.
+
+        Keys in ``writing`` conflict with any lock, the others only with an exclusive lock.
+        """
         if self.prepared:
             for key in keys:
-                for each in self.prepared.values():
-                    if key in each.keys and (each.keys[key] or key in writing):
+                for txn in self.prepared.values():
+                    if key in txn.keys and (txn.keys[key] or key in writing):
                         return key
         return None
 
     def take_answers(self) -> list[Transaction]:
-        """Return what came of each PREPARE since the last call; itself, if nothing did."""
+        """Return the result of each PREPARE since the last call: the step itself if to retry."""
         answers, self._answers = self._answers, []
         return answers
 
     def steps(self) -> Iterator[Transaction]:
-        """Yield all that a snapshot has to have; see ``restore``."""
-        yield from (each.step for each in self.prepared.values())
+        """Yield the steps that a snapshot must contain; see ``restore``."""
+        yield from (txn.step for txn in self.prepared.values())
         yield from self.decided.values()
 
     def restore(self, step: Transaction) -> None:
-        """Take what ``steps`` has yielded."""
+        """Restore one step that ``steps`` has yielded."""
         if step.step == Transaction.STEP_PREPARE:
             self.prepared[name_of(step)] = Prepared(step)
         else:
             self.decided[name_of(step)] = step
 
     def copy(self) -> "Transactions":
-        """Return the same state; what it refers to never changes."""
+        """Return a shallow copy; the shared values are never modified."""
         copied = type(self)()
         copied.prepared, copied.decided = self.prepared.copy(), self.decided.copy()
         return copied
@@ -121,55 +125,55 @@ class Transactions:
     def within(self, keys: Range) -> dict[Name, Prepared]:
         """Return the transactions that have locked some of ``keys``."""
         prepared = self.prepared.items()
-        return {name: each for name, each in prepared if any(key in keys for key in each.keys)}
+        return {name: txn for name, txn in prepared if any(key in keys for key in txn.keys)}
 
-    # Steps, as they are applied.
+    # Applying steps from the log.
 
     def prepare(self, index: Index, step: Transaction, keys: Range, versions: Versions) -> None:
-        """Lock the keys that are in this range, if they are free and hold what is expected."""
+        """Lock the step's keys in this range, if they are free and their checks pass."""
         if step.locks[-1].key not in keys:
-            self._answers.append(step)  # it has moved
+            self._answers.append(step)  # a split has moved the key
             return
-        name, here = name_of(step), [each.key for each in step.locks if each.key in keys]
+        name, local_keys = name_of(step), [lock.key for lock in step.locks if lock.key in keys]
         if name not in self.prepared:
-            if self.met(here, {each.key for each in step.request.writes}) is not None:
+            if self.met(local_keys, {write.key for write in step.request.writes}) is not None:
                 self._answers.append(step)
                 return
             for check in step.request.checks:
-                if check.key in here and not holds(check, versions.get(check.key)):
+                if check.key in local_keys and not holds(check, versions.get(check.key)):
                     refusal = step_of(name, Transaction.STEP_REFUSED)
                     refusal.node, refusal.conflict_key = step.node, check.key
                     self._answers.append(refusal)
                     return
-            kept = step_of(name, step.step, [Lock(key=key, index=index) for key in here])
-            kept.request.CopyFrom(step.request)
-            self.prepared[name] = Prepared(kept)
-        held = self.prepared[name]
+            record = step_of(name, step.step, [Lock(key=key, index=index) for key in local_keys])
+            record.request.CopyFrom(step.request)
+            self.prepared[name] = Prepared(record)
+        prepared = self.prepared[name]
         # After a split both halves know all locks, and each has only its own values.
-        own = [each for each in held.step.locks if each.key in keys]
+        own = [lock for lock in prepared.step.locks if lock.key in keys]
         answer = step_of(name, Transaction.STEP_PREPARED, own)
         answer.node = step.node
         for key in step.request.reads:
-            if key in held.keys and key in versions:
+            if key in prepared.keys and key in versions:
                 answer.reads.append(raft_pb2.KeyVersion(key=key, version=versions[key]))
         self._answers.append(answer)
 
     def finish(self, step: Transaction, keys: Range, versions: Versions) -> None:
-        """Unlock what a transaction has locked here; write what it has decided to."""
-        held = self.prepared.get(name_of(step))
-        if held is None or not held.is_meant(step.locks):
+        """Release a transaction's locks in this range, and apply its writes if it committed."""
+        prepared = self.prepared.get(name_of(step))
+        if prepared is None or not prepared.is_meant(step.locks):
             return
         del self.prepared[name_of(step)]
         if step.step == Transaction.STEP_COMMIT:
-            for key, version in versions_of(held.step.request):
-                if key in held.keys and key in keys:
+            for key, version in versions_of(prepared.step.request):
+                if key in prepared.keys and key in keys:
                     versions[key] = version
 
     def forget(self, step: Transaction) -> None:
-        """Forget a decision as far as it has been followed."""
+        """Remove the acknowledged locks from a decision, and drop it when none remain."""
         decision = self.decided.pop(name_of(step), None)
         if decision is None:
             return
-        left = [each for each in decision.locks if each not in step.locks]
-        if left:
-            self.decided[name_of(step)] = step_of(name_of(step), decision.step, left)
+        remaining = [lock for lock in decision.locks if lock not in step.locks]
+        if remaining:
+            self.decided[name_of(step)] = step_of(name_of(step), decision.step, remaining)

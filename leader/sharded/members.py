@@ -1,10 +1,11 @@
-"""Who is in the cluster, and who holds which range.
+"""Cluster membership and the placement of ranges on nodes.
 
-An operator's command changes the members of the first range, as in any Raft cluster. From them
-follows who is to hold each of the others. A leader compares that with the members of its group, and
-takes one step at a time towards it. A new node need not be told of the ranges: their leaders bring
-them to it. One that a range has left keeps what it has, and has no vote. If it was down meanwhile,
-it learns it from the first one that it asks for a vote.
+An operator's command changes the configuration of the first range, as in any Raft cluster. The
+placement of the other ranges is derived from it. Each leader compares the target placement with the
+configuration of its group, and moves towards it one change at a time. A new node needs no list of
+ranges: their leaders replicate them to it. A node that is removed from a range keeps its data but
+has no vote. If it was down at the time, it learns of its removal from the first node that it asks
+for a vote.
 """
 
 from collections.abc import Callable
@@ -19,12 +20,12 @@ from leader.v1 import sharded_pb2
 from replication.protocol import NodeId, RequestId
 from replication.v1 import control_pb2
 
-LOOK_NS = 1_000_000_000  # how often all groups are looked at, if nothing calls for it
+LOOK_NS = 1_000_000_000  # interval between checks of all groups, unless one is triggered
 
 
 @dataclass(slots=True)
 class Change:
-    """A change of members that the first range has made, and the others are still to."""
+    """A membership change that the first range has committed and the others have yet to adopt."""
 
     request_id: RequestId
     deadline_ns: int
@@ -32,7 +33,7 @@ class Change:
 
 
 def settled(group: Group) -> Configuration | None:
-    """Return the members of a group, None while they change."""
+    """Return the configuration of a group, or None while it is changing."""
     replica = group.core.replica
     configuration = replica.configuration
     changing = configuration.is_joint or replica.configurations.latest_index > replica.commit_index
@@ -40,18 +41,18 @@ def settled(group: Group) -> Configuration | None:
 
 
 def step(now: Configuration, target: Configuration) -> control_pb2.CommandRequest | None:
-    """Return the command that brings ``now`` nearer to ``target``, None if it is there."""
+    """Return the next command that moves ``now`` towards ``target``, or None if none is needed."""
     command = control_pb2.CommandRequest()
-    joins = [each for each in target.voters if each not in now.voters]
-    leaves = [each for each in now.voters if each not in target.voters]
-    strangers = [each for each in now.learners if each not in target.members]
-    learners = [each for each in target.learners if each not in now.members]
+    joins = [node for node in target.voters if node not in now.voters]
+    leaves = [node for node in now.voters if node not in target.voters]
+    extra_learners = [node for node in now.learners if node not in target.members]
+    learners = [node for node in target.learners if node not in now.members]
     if joins and leaves:
         command.replace_member.node, command.replace_member.by = leaves[0], joins[0]
     elif joins:
         command.add_member.node = joins[0]
-    elif leaves or strangers:
-        command.remove_member.node = [*leaves, *strangers][0]
+    elif leaves or extra_learners:
+        command.remove_member.node = [*leaves, *extra_learners][0]
     elif learners:
         command.add_member.node, command.add_member.learner = learners[0], True
     else:
@@ -60,10 +61,10 @@ def step(now: Configuration, target: Configuration) -> control_pb2.CommandReques
 
 
 def owners(name: str, members: Configuration, replicas: int) -> Configuration:
-    """Return who is to hold a range; every node can tell (rendezvous hashing).
+    """Return the target placement of a range; any node can compute it (rendezvous hashing).
 
-    When a node comes or goes, only those ranges move that it gets or had. The first range is on all
-    nodes, so each knows who the others are.
+    When a node joins or leaves, only the ranges that it gains or held are moved. The first range is
+    on all nodes, so every node knows the cluster's members.
     """
     if not name or not 0 < replicas < len(members.voters):
         return members
@@ -75,7 +76,7 @@ def owners(name: str, members: Configuration, replicas: int) -> Configuration:
 
 
 class Members:
-    """The members as this node knows them, and what it does about them."""
+    """This node's view of the membership, and the reconfiguration of the groups that it leads."""
 
     def __init__(
         self,
@@ -84,8 +85,8 @@ class Members:
         replicas: int,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """``command`` gives a group that is led here a command of its node."""
-        self.known = sharded_pb2.Members()  # of the first range: the newest that are settled
+        """``command`` submits an internal command to a group that this node leads."""
+        self.known = sharded_pb2.Members()  # newest committed configuration of the first range
         self._groups = groups
         self._peers = peers
         self._replicas = replicas
@@ -94,16 +95,16 @@ class Members:
 
     @property
     def left(self) -> bool:
-        """Whether this node is no member, any more or yet."""
+        """Whether this node is outside the cluster: removed, or not yet added."""
         members = Configuration.of(self.known.configuration).members
         return bool(members) and self._groups.node not in members
 
     def owners(self, group: Group) -> Configuration:
-        """Return who is to hold the range of a group."""
+        """Return the target placement of the group's range."""
         return owners(group.name, Configuration.of(self.known.configuration), self._replicas)
 
     def hear(self, members: sharded_pb2.Members) -> None:
-        """Believe another node if it knows newer ones."""
+        """Adopt a peer's configuration if it is newer, and note if it excludes this node."""
         group = self._groups.named(members.group)
         if group is not None:
             newer = members.index > group.core.replica.configurations.latest_index
@@ -115,9 +116,9 @@ class Members:
             self.known, self._look_due_ns = members, 0
 
     def answer(self, group: Group, sender: NodeId) -> sharded_pb2.Members | None:
-        """Return what to tell a node that asks ``group`` for votes, None if it is a member.
+        """Return the configuration to send to a non-member that requests a vote, otherwise None.
 
-        It may know newer members than this node: then it does not care.
+        The sender ignores it if it knows a newer configuration.
         """
         members = settled(group)
         if members is None or sender in members.members or not group.holds:
@@ -125,34 +126,36 @@ class Members:
         return _message(group, members)
 
     def follow(self) -> None:
-        """Bring the groups that are led here nearer to those who are to hold them."""
+        """Move the groups that this node leads towards their target placement."""
         first = self._groups.first
         now_ns = self._groups.now.monotonic_ns
         self._hear_first()
         for group in self._groups.awake:
-            # Whoever still needs a vote of this node wakes its group.
+            # A peer that still needs this node's vote wakes the group with its request.
             if group.dismissed and not group.requests:
                 self._groups.put_to_sleep(group)
-        everybody = Configuration.of(self.known.configuration)
-        if now_ns < self._look_due_ns or not everybody.voters:
-            # After a restart amid a change a node may know no members. That is not nobody.
+        cluster = Configuration.of(self.known.configuration)
+        if now_ns < self._look_due_ns or not cluster.voters:
+            # After a restart during a change the membership may be unknown, which is not the same
+            # as empty.
             return
         self._look_due_ns = now_ns + LOOK_NS
-        # A group may be led by a node that has left: it has to be heard until another one leads.
+        # A removed node may still lead a group: monitor it until another node takes over.
         leaders = (group.core.known_leader for group in self._groups if group.holds)
-        nodes = dict.fromkeys((*everybody.members, *leaders))
-        self._peers.keep((each for each in nodes if each not in ("", self._groups.node)), now_ns)
+        nodes = dict.fromkeys((*cluster.members, *leaders))
+        self._peers.keep((node for node in nodes if node not in ("", self._groups.node)), now_ns)
         for group in self._groups:
-            # It may have left while this node stood still: whoever sleeps hears of nothing.
+            # This node may have been removed while it was paused, and a sleeping group would never
+            # find out.
             follows = group.holds and group.core.leader is None
             if follows and self._groups.node not in self.owners(group).members:
                 if group.asleep:
                     self._groups.wake(group)
                 elif group.core.is_forgotten_learner(group.now(self._groups.now)):
-                    # It asks nobody for votes, so nobody tells it that it has left.
+                    # A learner requests no votes, so no peer reports its removal to it.
                     group.dismissed = True
         for group in self._groups.led:
-            members, target = settled(group), owners(group.name, everybody, self._replicas)
+            members, target = settled(group), owners(group.name, cluster, self._replicas)
             if group is first or members == target:
                 continue
             command = None if members is None else step(members, target)
@@ -168,13 +171,13 @@ class Members:
 
     @property
     def followed(self) -> bool:
-        """Whether all groups have the members that they should, as far as this node knows."""
+        """Whether all groups have their target placement, as far as this node knows."""
         return not self._lacks_groups and all(map(self._follows, self._groups))
 
     def relies_on(self, node: NodeId) -> bool:
-        """Whether a group that has yet to follow the last change has ``node`` as a voter.
+        """Whether ``node`` is a voter of a group that has not yet adopted the last change.
 
-        It may have fewer members than it should, and without this one no majority.
+        Such a group may be under-replicated, and lose its majority without ``node``.
         """
         self._hear_first()
         return self._lacks_groups or any(
@@ -190,15 +193,15 @@ class Members:
 
     @property
     def _lacks_groups(self) -> bool:
-        """Whether this node is to hold a group that nobody has brought it yet.
+        """Whether a range is placed on this node but has not been replicated to it yet.
 
-        A range ends where another one begins, and that is the name of its group.
+        The end of one range is the first key of the next, which is also the name of that group.
         """
-        everybody = Configuration.of(self.known.configuration)
+        cluster = Configuration.of(self.known.configuration)
         names = {group.keys.end for group in self._groups if group.holds and group.keys is not None}
         return any(
             ((group := self._groups.named(name)) is None or group.keys is None)
-            and self._groups.node in owners(name, everybody, self._replicas).members
+            and self._groups.node in owners(name, cluster, self._replicas).members
             for name in names
             if name is not None
         )

@@ -1,4 +1,4 @@
-"""What the ranges that a node leads do for transactions that others decide (``coordinator``)."""
+"""The participant side of two-phase commit; see ``coordinator`` for the protocol."""
 
 from collections.abc import Iterable
 from functools import partial
@@ -13,7 +13,7 @@ from replication.protocol import NodeId
 
 
 class Participant:
-    """See the module's docstring."""
+    """Prepares, commits and aborts transactions in the ranges that this node leads."""
 
     def __init__(self, groups: Groups, letters: Letters, queue: Queue) -> None:
         self._groups = groups
@@ -21,17 +21,17 @@ class Participant:
         self._queue = queue
 
     def prepare(self, step: Transaction) -> None:
-        """Lock what this node leads of the keys, if the last one is among that.
+        """Lock the step's keys in the range of its last key, if this node leads that range.
 
-        So keys are locked in one order, however ranges have been divided.
+        Keys are thus locked in one global order, however the ranges have been split.
         """
         group = self._groups.of(step.locks[-1].key)
-        here, leader = self._here(step, group), group.core.leader
-        if leader is None or not here or here[-1] != step.locks[-1]:
+        locks, leader = self._here(step, group), group.core.leader
+        if leader is None or not locks or locks[-1] != step.locks[-1]:
             return
-        part, name, keys = _of_range(step, here), name_of(step), [each.key for each in here]
+        part, name, keys = _of_range(step, locks), name_of(step), [lock.key for lock in locks]
         if name not in group.machine.transactions.prepared:
-            written = {each.key for each in step.request.writes}
+            written = {write.key for write in step.request.writes}
             claimed = (key for key in keys if self._queue.claimed(key, name))
             key = group.machine.transactions.met(keys, written) or next(claimed, None)
             if key is not None:
@@ -43,44 +43,45 @@ class Participant:
                 group.load.note(key)
 
     def _here(self, step: Transaction, group: Group) -> list[Lock]:
-        """Return the keys of a step that a group has, if this node leads it."""
+        """Return the step's locks in the group's range; none unless this node leads it."""
         keys = group.keys
         if group.core.leader is None or keys is None:
             return []
-        return [each for each in step.locks if each.key in keys]
+        return [lock for lock in step.locks if lock.key in keys]
 
     def finish(self, sender: NodeId, step: Transaction) -> None:
-        """Do what was decided, or say that it is done."""
+        """Log a commit or an abort, or acknowledge a commit that is already applied."""
         name = name_of(step)
         self._queue.drop(name)
-        for group in dict.fromkeys(self._groups.of(each.key) for each in step.locks):
-            here = self._here(step, group)
-            held = group.machine.transactions.prepared.get(name)
-            if held is not None and held.is_meant(here):
-                self._letters.log(group, _of_range(step, here))
+        for group in dict.fromkeys(self._groups.of(lock.key) for lock in step.locks):
+            locks = self._here(step, group)
+            prepared = group.machine.transactions.prepared.get(name)
+            if prepared is not None and prepared.is_meant(locks):
+                self._letters.log(group, _of_range(step, locks))
             elif (
-                here
+                locks
                 and step.step == Transaction.STEP_COMMIT
-                and here[-1].index <= group.machine.applied_index
+                and locks[-1].index <= group.machine.applied_index
             ):
-                # It was locked, as this node knows by its own log, and is no more.
-                self._letters.to(sender, step_of(name, Transaction.STEP_DONE, here))
+                # This node has applied the PREPARE and the lock is gone, so the commit is applied
+                # too.
+                self._letters.to(sender, step_of(name, Transaction.STEP_DONE, locks))
 
     def tend(self) -> None:
-        """Ask with every heartbeat what was decided."""
+        """On every heartbeat, ask the coordinators for the outcome of prepared transactions."""
         for group in self._groups.led:
-            for name, held in group.machine.transactions.prepared.items():
-                self._letters.to_decider(step_of(name, Transaction.STEP_ASK, held.step.locks))
+            for name, prepared in group.machine.transactions.prepared.items():
+                self._letters.to_decider(step_of(name, Transaction.STEP_ASK, prepared.step.locks))
 
     def answer(self) -> None:
-        """Send what came of the transactions that were to be prepared in this turn."""
+        """Send the results of the PREPARE entries that were applied in this turn."""
         for group, _ in self._groups.turns:
             for answer in group.machine.transactions.take_answers():
                 self._queue.settle(name_of(answer))
                 if group.core.leader is None:
                     continue
-                again = answer.step == Transaction.STEP_PREPARE  # somebody was quicker
-                self._letters.to(self._groups.node if again else answer.node, answer)
+                retry = answer.step == Transaction.STEP_PREPARE  # lost to a lock or a split
+                self._letters.to(self._groups.node if retry else answer.node, answer)
 
 
 def _of_range(step: Transaction, locks: Iterable[Lock]) -> Transaction:

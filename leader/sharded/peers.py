@@ -1,4 +1,4 @@
-"""Which other nodes live: their word stands for the heartbeats of all groups that sleep."""
+"""Node-level failure detector: node heartbeats replace the heartbeats of sleeping groups."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
@@ -9,15 +9,15 @@ from replication.protocol import NodeId
 @dataclass(slots=True)
 class _Peer:
     heard_ns: int
-    life: int = 0  # 0: it has said nothing yet
+    life: int = 0  # identifies the peer's process lifetime; 0: no message received yet
     ranges_led: int = 0
 
 
 class Peers:
-    """The other nodes as this one hears them. Times are the node's own."""
+    """Liveness of the other nodes. Times are on this node's clock."""
 
     def __init__(self, nodes: Iterable[NodeId], silence_ns: int, now_ns: int) -> None:
-        """A peer counts as silent after ``silence_ns`` without a word."""
+        """A peer is suspected (``silent``) after ``silence_ns`` without a message."""
         self._silence_ns = silence_ns
         self._of: dict[NodeId, _Peer] = {}
         self.silent: set[NodeId] = set()
@@ -27,7 +27,7 @@ class Peers:
         return iter(self._of)
 
     def keep(self, nodes: Iterable[NodeId], now_ns: int) -> None:
-        """Listen to these, new ones among them, and to nobody else."""
+        """Monitor exactly ``nodes``, keeping the state of those that are already known."""
         self._of = {node: self._of.get(node) or _Peer(now_ns) for node in nodes}
         self.silent &= self._of.keys()
 
@@ -36,10 +36,10 @@ class Peers:
         return now_ns - self._of[node].heard_ns
 
     def heard(self, node: NodeId, life: int, now_ns: int) -> int | None:
-        """Note a word of ``node``; return for how long it was gone, None if it was not."""
+        """Record a message; return the gap if ``node`` was suspected or restarted, else None."""
         peer = self._of.get(node)
         if peer is None:
-            return None  # no member
+            return None  # not a member
         gone_ns = now_ns - peer.heard_ns
         gone = node in self.silent or peer.life not in (0, life)
         self.silent.discard(node)
@@ -52,15 +52,15 @@ class Peers:
             self._of[node].ranges_led = ranges
 
     def led_by(self, node: NodeId) -> int:
-        """Return how many ranges a peer leads, as it said last."""
+        """Return how many ranges a peer last reported leading."""
         return self._of[node].ranges_led if node in self._of else 0
 
     def fallen_silent(self, now_ns: int) -> list[NodeId]:
-        """Return who has become silent since the last call."""
-        fallen = [
+        """Return the peers that have become suspected since the last call."""
+        suspected = [
             node
             for node in self._of
             if node not in self.silent and self.unheard_ns(node, now_ns) >= self._silence_ns
         ]
-        self.silent.update(fallen)
-        return fallen
+        self.silent.update(suspected)
+        return suspected

@@ -1,4 +1,4 @@
-"""What many groups want done in one turn, as one list: a message per node, and a single write."""
+"""Batches the effects of all groups in a turn into one message per peer and a single write."""
 
 from collections.abc import Iterable, Mapping, Sequence
 
@@ -15,7 +15,7 @@ class Post:
         self._messages: dict[NodeId, sharded_pb2.ShardedMessage] = {}
 
     def to(self, node: NodeId) -> sharded_pb2.ShardedMessage:
-        """Return the message to ``node``, to be added to."""
+        """Return the message for ``node``, which the caller fills in."""
         message = self._messages.get(node)
         if message is None:
             message = self._messages[node] = sharded_pb2.ShardedMessage(life=self._life)
@@ -35,38 +35,38 @@ def join(
     dismissals: Iterable[tuple[NodeId, sharded_pb2.Members]] = (),
     letters: Iterable[tuple[NodeId, sharded_pb2.Transaction]] = (),
 ) -> list[Effect]:
-    """Return the effects of groups, each with its name, in an order that keeps what they rely on.
+    """Merge the effects of the named groups, preserving the order that each group relies on.
 
-    Of each group, what stands before its first write may leave at once; so entries travel while
-    the leader writes them. All else waits for the writes of all: one sync for many groups.
-    ``everybody`` gets the ``heartbeat`` of the node, with its messages if there are any;
-    ``dismissals`` are for those who are no members of a group and do not know it, ``letters`` are
-    steps of transactions.
+    Effects that precede a group's first write are emitted at once, so entries are replicated while
+    the leader writes them. The rest wait for the combined write: one sync for many groups. The
+    nodes in ``everybody`` get the node's ``heartbeat``, piggybacked on other messages if there are
+    any. ``dismissals`` notify nodes of their removal from a group; ``letters`` are transaction
+    steps.
     """
     writes: list[Write] = []
-    before, behind = Post(life), Post(life)
+    before, after = Post(life), Post(life)
     others_before: list[Effect] = []
-    others_behind: list[Effect] = []
+    others_after: list[Effect] = []
     for name, effects in turns:
         post, others = before, others_before
         for effect in effects:
             if isinstance(effect, Persist):
                 writes += shared(name, effect.writes)
-                post, others = behind, others_behind
+                post, others = after, others_after
             elif isinstance(effect, Send):
                 assert isinstance(effect.message, raft_pb2.RaftMessage), "groups speak Raft"
                 post.to(effect.to).groups.add(group=name, message=effect.message)
             else:
                 others.append(effect)
-    for node, words in sleeps.items():
-        behind.to(node).sleeps.extend(words)
+    for node, notices in sleeps.items():
+        after.to(node).sleeps.extend(notices)
     for node in everybody:
         before.to(node).MergeFrom(heartbeat or sharded_pb2.ShardedMessage())
-    for node, gone in dismissals:
-        behind.to(node).members.append(gone)
+    for node, dismissal in dismissals:
+        after.to(node).members.append(dismissal)
     for node, step in letters:
-        behind.to(node).transactions.append(step)
+        after.to(node).transactions.append(step)
     result = others_before + before.effects()
     if writes:
         result.append(Persist(writes))
-    return result + others_behind + behind.effects()
+    return result + others_after + after.effects()

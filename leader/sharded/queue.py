@@ -1,4 +1,4 @@
-"""Who has met a lock, until it is free."""
+"""Wait queue for requests and transactions that are blocked by a lock."""
 
 from collections.abc import Callable, Hashable
 from dataclasses import dataclass
@@ -12,17 +12,17 @@ class _Waiting:
     key: str
     writes: bool
     again: Callable[[], None]
-    late_ns: int | None  # when it is to go on in any case
+    late_ns: int | None  # when to retry even if the key is still locked
 
 
 class Queue:
-    """See the module's docstring. Transactions have tuples for names, requests have numbers."""
+    """Waiters by name: a tuple for a transaction, a number for a request."""
 
     def __init__(self, groups: Groups) -> None:
         self._groups = groups
         self._waiting: dict[Hashable, _Waiting] = {}
         self._free: list[Callable[[], None]] = []
-        # Keys that are about to be locked: an entry of this term says so that is not applied yet.
+        # Keys about to be locked by a PREPARE of the given term that is logged but not yet applied.
         self._claims: dict[str, tuple[Hashable, Term]] = {}
 
     def add(
@@ -33,23 +33,23 @@ class Queue:
         again: Callable[[], None],
         late_ns: int | None = None,
     ) -> None:
-        """Call ``again`` in the turn after that in which ``key`` is free."""
+        """Call ``again`` in the turn after ``key`` becomes free, or after ``late_ns``."""
         self._waiting[name] = _Waiting(key, writes, again, late_ns)
 
     def drop(self, name: Hashable) -> None:
-        """Forget who waits."""
+        """Remove a waiter, if present."""
         self._waiting.pop(name, None)
 
     def claim(self, name: Hashable, keys: list[str], term: Term) -> None:
-        """Let others who would lock these keys wait until it is known what came of this."""
+        """Reserve ``keys``, so that other transactions wait until this PREPARE is applied."""
         self._claims.update(dict.fromkeys(keys, (name, term)))
 
     def settle(self, name: Hashable) -> None:
-        """Note that it is known."""
-        self._claims = {key: each for key, each in self._claims.items() if each[0] != name}
+        """Release the keys that ``name`` has reserved."""
+        self._claims = {key: claim for key, claim in self._claims.items() if claim[0] != name}
 
     def claimed(self, key: str, name: Hashable) -> bool:
-        """Return whether somebody else is about to lock ``key``."""
+        """Return whether another transaction has reserved ``key`` in the current term."""
         claim, leader = self._claims.get(key), self._groups.of(key).core.leader
         return (
             claim is not None
@@ -59,13 +59,13 @@ class Queue:
         )
 
     def look(self) -> None:
-        """See who can go on. Called at the end of every turn."""
+        """Mark the waiters that can be retried. Called at the end of every turn."""
         now_ns = self._groups.now.monotonic_ns
-        for name, each in [*self._waiting.items()]:
-            late = each.late_ns is not None and each.late_ns <= now_ns
-            if late or self._is_free(name, each):
+        for name, waiter in [*self._waiting.items()]:
+            late = waiter.late_ns is not None and waiter.late_ns <= now_ns
+            if late or self._is_free(name, waiter):
                 del self._waiting[name]
-                self._free.append(each.again)
+                self._free.append(waiter.again)
 
     def _is_free(self, name: Hashable, each: _Waiting) -> bool:
         transactions = self._groups.of(each.key).machine.transactions
@@ -75,11 +75,11 @@ class Queue:
 
     @property
     def ready(self) -> bool:
-        """Whether somebody can go on."""
+        """Whether any waiter is ready to be retried."""
         return bool(self._free)
 
     def go_on(self) -> None:
-        """Let them. Whoever is first may lock the key again."""
-        free, self._free = self._free, []
-        for again in free:
-            again()
+        """Retry the ready waiters. The first one may lock the key again."""
+        retries, self._free = self._free, []
+        for retry in retries:
+            retry()

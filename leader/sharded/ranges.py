@@ -1,16 +1,16 @@
-"""A range of keys as the state of one Raft group, and how it is divided.
+"""The state machine of one key range, and range splits.
 
-A split is an entry in the range's own log. Whoever applies it has the same keys at that moment, so
-every node makes the same two states of one, and nothing has to be sent. The upper part becomes the
-first state of a new group, which goes on in term and index where the entry stands: a key's writes
-keep their order across a split.
+A split is an entry in the range's own log. Every replica has the same keys when it applies the
+entry, so all derive the same two states and no data is transferred. The upper part becomes the
+initial state of a new group, which continues from the entry's term and index, so the writes to a
+key keep their order across a split.
 
-Ranges are never joined. So a range only ever loses keys at its upper end, a group can have the name
-of its first key for good, and of two groups that both seem to have a key, the one that begins
-closer before it is right. No version numbers are needed to tell old from new.
+Ranges are never merged, so a range only loses keys at its upper end. A group can therefore be named
+permanently after its first key, and if two groups both appear to own a key, the one with the
+greater first key does. No epoch numbers are needed to detect outdated ranges.
 
-A command was meant for the range as its leader knew it; a split may have come before it in the log.
-So each key is looked at again when its command is applied (TiKV does the same: ``apply.rs``,
+A leader accepts a command for the range as it knows it, but a split may precede the command in the
+log. So each key is checked again when its command is applied (TiKV does the same: ``apply.rs``,
 ``check_region_epoch``).
 """
 
@@ -34,7 +34,7 @@ from replication.v1 import storage_pb2
 
 @dataclass(frozen=True, slots=True)
 class KeyRange:
-    """The keys from ``start`` on that come before ``end``; None: to the last key."""
+    """The keys from ``start`` (inclusive) to ``end`` (exclusive; None: unbounded)."""
 
     start: str
     end: str | None = None
@@ -45,12 +45,12 @@ class KeyRange:
 
 @dataclass(slots=True)
 class Birth:
-    """The upper part of a range that was divided by the entry of ``term`` at ``index``."""
+    """The upper part of a range that was split by the entry of ``term`` at ``index``."""
 
     machine: "RangeMachine"
     term: Term
     index: Index
-    members: raft_pb2.Configuration  # when it was divided
+    members: raft_pb2.Configuration  # at the time of the split
 
 
 class RangeMachine(StateMachine):
@@ -63,13 +63,13 @@ class RangeMachine(StateMachine):
     ) -> None:
         super().__init__(settings)
         self._settings = settings
-        self.keys = keys  # None: a snapshot will say
+        self.keys = keys  # None: unknown until a snapshot arrives
         self._members = members
         self._births: list[Birth] = []
         self.transactions = self.transactions_type()
 
     def take_births(self) -> list[Birth]:
-        """Return the ranges that have come out of this one since the last call."""
+        """Return the ranges that were split off this one since the last call."""
         births, self._births = self._births, []
         return births
 
@@ -146,33 +146,34 @@ class RangeMachine(StateMachine):
     def _objection_to(
         self, keys: list[str], command: storage_pb2.TransactRequest, term: Term
     ) -> NotLeader | Locked | None:
-        """Return why a transaction can't have these keys here."""
+        """Return the error that keeps a transaction from using ``keys`` here, or None."""
         if any(key not in self._here for key in keys):
             return NotLeader("", term)
-        written = {each.key for each in command.writes}
-        met = self.transactions.met(keys, written)
-        return None if met is None else Locked(met, met in written)
+        written = {write.key for write in command.writes}
+        locked_key = self.transactions.met(keys, written)
+        return None if locked_key is None else Locked(locked_key, locked_key in written)
 
     def _decide(
         self, outcome: Outcome, command: storage_pb2.TransactRequest, step: sharded_pb2.Transaction
     ) -> Outcome:
-        """Decide a transaction: do this range's part of it, and note that others are to do theirs.
+        """Commit a transaction: apply this range's part, and record the decision for the others.
 
-        Or note what another range has refused, so that the client gets the same answer again.
+        If another range has reported a conflict, record that instead, so that a retry gets the same
+        result.
         """
         conflicts = step.step == sharded_pb2.Transaction.STEP_REFUSED
-        locked = {each.key for each in step.locks}
-        keys = [each for each in all_keys(command) if each not in locked]
+        locked = {lock.key for lock in step.locks}
+        keys = [key for key in all_keys(command) if key not in locked]
         if conflicts:
             keys = keys[:1]
         outcome.refusal = self._objection_to(keys, command, outcome.term)
         if outcome.refusal is not None:
             return outcome
-        checks = [] if conflicts else [each for each in command.checks if each.key in keys]
+        checks = [] if conflicts else [check for check in command.checks if check.key in keys]
         own = storage_pb2.TransactRequest(write_id=command.write_id, checks=checks)
         first = super()._once(outcome, own)
         if first is not outcome or outcome.superseded or outcome.conflict:
-            return first  # it was sent again, or this range has something against it
+            return first  # a duplicate, superseded, or a check failed in this range
         if conflicts:
             outcome.conflict, outcome.conflict_key = True, step.conflict_key
             return outcome
@@ -185,14 +186,14 @@ class RangeMachine(StateMachine):
     def _split(self, at: str, term: Term) -> None:
         keys = self.keys
         if keys is None or at not in keys or at == keys.start:
-            return  # an earlier split was quicker
+            return  # an earlier split has already moved this key
         upper = RangeMachine(self._settings, KeyRange(at, keys.end), self._members)
         upper.applied_index, upper.time_ms = self.applied_index, self.time_ms
-        # A write that is sent again may come to the new group: it has to know it.
+        # The new group needs the sessions to detect retries of earlier writes.
         upper._sessions = self._sessions.copy()
         upper._expiry_due_ms = self._expiry_due_ms
-        upper._versions = {key: each for key, each in self._versions.items() if key >= at}
-        self._versions = {key: each for key, each in self._versions.items() if key < at}
+        upper._versions = {key: version for key, version in self._versions.items() if key >= at}
+        self._versions = {key: version for key, version in self._versions.items() if key < at}
         self.keys = KeyRange(keys.start, at)
         upper.transactions.prepared = self.transactions.within(upper._here)
         self.transactions.prepared = self.transactions.within(self.keys)
@@ -200,10 +201,10 @@ class RangeMachine(StateMachine):
 
 
 def first_state(birth: Birth, chunk_bytes: int, promised: tuple[Term, NodeId]) -> list[Put]:
-    """Return what a new group has on its disk: a snapshot, and behind it an empty log.
+    """Return the initial disk state of a new group: a snapshot followed by an empty log.
 
-    ``promised`` is the term and the vote that this node has given in the group already: others
-    applied the split earlier and have asked for them. They must not be forgotten.
+    ``promised`` is the term and the vote that this node already has in the group, because peers
+    applied the split earlier and requested its vote. Both must be preserved.
     """
     machine, index = birth.machine, birth.index
     chunks = list(machine.chunks(chunk_bytes))

@@ -1,4 +1,4 @@
-"""What a user may set about a sharded cluster: everything of Raft, and how keys are spread."""
+"""Settings of a sharded cluster: all Raft settings, plus splitting and placement of ranges."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
@@ -8,15 +8,15 @@ from leader.raft.settings import promises as raft_promises
 from replication.promises import Promises
 from replication.protocol import setting
 
-HEARTBEATS_BEFORE_SLEEP = 2  # followers learn from one what is committed
+HEARTBEATS_BEFORE_SLEEP = 2  # followers learn the commit index from a heartbeat
 
 
 @dataclass(frozen=True, slots=True)
 class ShardedSettings(RaftSettings):
-    """The settings of a sharded cluster; those of Raft are in force in each of its groups.
+    """The settings of a sharded cluster; the Raft settings apply to each of its groups.
 
-    CockroachDB divides a range at 2,500 requests a second (its documentation: Load-Based
-    Splitting); the nodes here answer a few thousand.
+    CockroachDB splits a range at 2,500 requests per second (its documentation: Load-Based
+    Splitting); a node here serves a few thousand.
     """
 
     split_at: str = setting("", 'first keys of ranges that are there from the start: "g, n, t"')
@@ -34,7 +34,7 @@ class ShardedSettings(RaftSettings):
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid or inconsistent setting."""
         yield from RaftSettings.problems(self, members)
         for name in ("split_rate", "replicas", "balance_ns", "sleep_after_ns"):
             if getattr(self, name) < 0:
@@ -55,14 +55,14 @@ class ShardedSettings(RaftSettings):
 
     @property
     def first_keys(self) -> list[str]:
-        """Where the ranges begin that are there from the start, in order; the first at ""."""
-        return sorted({"", *(each.strip() for each in self.split_at.split(","))})
+        """The first keys of the initial ranges, sorted; the first is the empty string."""
+        return sorted({"", *(key.strip() for key in self.split_at.split(","))})
 
 
 def promises(settings: ShardedSettings, members: int) -> Promises:
-    """Return what a cluster with these settings guarantees: for each key what Raft does."""
-    of_raft = raft_promises(settings, members)
-    sentence = of_raft.sentence
+    """Return the guarantees of a cluster with these settings: those of Raft, for each key."""
+    raft_guarantees = raft_promises(settings, members)
+    sentence = raft_guarantees.sentence
     if 0 < settings.replicas < members:
         sentence = sentence.replace("the nodes", f"the {settings.replicas} nodes that hold it")
-    return replace(of_raft, sentence=sentence, has_leader=False)
+    return replace(raft_guarantees, sentence=sentence, has_leader=False)

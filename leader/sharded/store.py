@@ -1,7 +1,7 @@
-"""The groups of a node share its store: each has a part of every space that Raft uses.
+"""One store shared by all groups of a node: each has a partition of every space Raft uses.
 
-A group's name stands before its keys. Its length goes first, so that no name is the beginning of
-another one.
+A group's keys are prefixed with its name. The name's length comes first, so that no group's prefix
+is a prefix of another's.
 """
 
 from collections.abc import Iterable, Iterator
@@ -9,20 +9,20 @@ from collections.abc import Iterable, Iterator
 from leader.raft import log, snapshots
 from replication.protocol import Erase, Put, Saved, Write
 
-SHARED = "groups-"  # before the name of a space: what is not shared is the node's own
-LAST = b"\xff" * 16  # behind all keys of a group
+SHARED = "groups-"  # prefix of shared spaces; the other spaces belong to the node
+LAST = b"\xff" * 16  # sorts after all keys of a group
 
 
 class Written:
-    """Writes as what a core finds when it starts; fulfils ``protocol.Saved``."""
+    """In-memory saved state for a starting core; implements ``protocol.Saved``."""
 
     def __init__(self, writes: Iterable[Put] = ()) -> None:
         self._spaces: dict[str, dict[bytes, bytes]] = {}
-        for each in writes:
-            self.put(each)
+        for write in writes:
+            self.put(write)
 
     def put(self, write: Put) -> None:
-        """Add one pair."""
+        """Add one key-value pair."""
         self._spaces.setdefault(write.space, {})[write.key] = write.value
 
     def get(self, space: str, key: bytes) -> bytes | None:
@@ -35,26 +35,26 @@ class Written:
 
 
 def shared(group: str, writes: Iterable[Write]) -> list[Write]:
-    """Return the writes of a group as the node's store takes them."""
+    """Translate the writes of a group into writes to the shared store."""
     name = group.encode()
     prefix = len(name).to_bytes(2, "big") + name
     result: list[Write] = []
-    for each in writes:
-        space = SHARED + each.space
-        if isinstance(each, Put):
-            result.append(Put(space, prefix + each.key, each.value))
+    for write in writes:
+        space = SHARED + write.space
+        if isinstance(write, Put):
+            result.append(Put(space, prefix + write.key, write.value))
         else:
-            end = LAST if each.end is None else each.end
-            result.append(Erase(space, prefix + each.start, prefix + end))
+            end = LAST if write.end is None else write.end
+            result.append(Erase(space, prefix + write.start, prefix + end))
     return result
 
 
 def parts(saved: Saved) -> dict[str, Written]:
-    """Return what each group has in the node's store."""
-    found: dict[str, Written] = {}
+    """Return the saved state of each group, by group name."""
+    by_group: dict[str, Written] = {}
     for space in (log.META, log.SPACE, snapshots.SPACE):
         for key, value in saved.scan(SHARED + space):
             end = 2 + int.from_bytes(key[:2], "big")
-            part = found.setdefault(key[2:end].decode(), Written())
+            part = by_group.setdefault(key[2:end].decode(), Written())
             part.put(Put(space, key[end:], value))
-    return found
+    return by_group

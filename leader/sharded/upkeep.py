@@ -1,15 +1,15 @@
-"""What a node does for its groups with every heartbeat: it lets them sleep, divides and moves them.
+"""Maintenance of a node's groups on every heartbeat: sleep, splits and leader balancing.
 
-*Sleep.* A group that nobody has asked for a while, and whose followers are level, needs no
-heartbeats: its leader says so once and all of them stop their clocks. The words of the node stand
-for it. When a node falls silent, the others wake the groups that it leads; when it comes back, all
-that it might have missed something of.
+*Sleep.* A group that has been idle for a while, and whose followers have caught up, needs no
+heartbeats: its leader announces this once, and all replicas pause their clocks. The node's
+heartbeats replace the group's. When a node is suspected, the others wake the groups that it leads;
+when it returns, they wake all groups in which it may have missed entries.
 
-*Splits.* A leader counts what its range is asked. Above ``split_rate`` it puts a split into the
-log, at the middle of the keys that were asked for last.
+*Splits.* A leader counts the requests to its range. Above ``split_rate`` it appends a split to the
+log, at the median of the recently requested keys.
 
-*Balance.* Every node says how many ranges it leads. One that leads more than another hands its
-busiest one over. A small difference is left alone, or leaders would move to and fro.
+*Balancing.* Every node reports how many ranges it leads. A node that leads more than another
+transfers the leadership of its busiest range. Small differences are ignored to avoid flapping.
 """
 
 from collections.abc import Callable
@@ -25,7 +25,7 @@ from replication.v1 import control_pb2
 
 
 class Upkeep:
-    """See the module's docstring."""
+    """Sends the groups' heartbeats, and decides on sleep, splits and leadership transfers."""
 
     def __init__(
         self,
@@ -35,19 +35,19 @@ class Upkeep:
         rng: Random,
         command: Callable[[Group, control_pb2.CommandRequest], None],
     ) -> None:
-        """``command`` gives a group that is led here a command of its node."""
+        """``command`` submits an internal command to a group that this node leads."""
         now_ns = groups.now.monotonic_ns
         self._groups = groups
         self._peers = peers
         self._settings = settings
         self._command = command
         self._sleeps: dict[NodeId, list[sharded_pb2.Sleep]] = {}
-        # Not all nodes at once: several might choose the same one.
+        # Add jitter: nodes that balance at the same time might all choose the same target.
         self._balance_due_ns = now_ns + settings.balance_ns + rng.randrange(settings.balance_ns + 1)
         self.due_ns = now_ns
 
     def take_sleeps(self) -> dict[NodeId, list[sharded_pb2.Sleep]]:
-        """Return which groups each peer is to let sleep."""
+        """Return and clear the pending sleep notices, by peer."""
         sleeps, self._sleeps = self._sleeps, {}
         return sleeps
 
@@ -91,17 +91,17 @@ class Upkeep:
 
     def _balance(self) -> None:
         node, led = self._groups.node, self._groups.led
-        alive = (each for each in self._peers if each not in self._peers.silent)
-        leads = {each: self._peers.led_by(each) for each in alive}
+        alive = (peer for peer in self._peers if peer not in self._peers.silent)
+        leads = {peer: self._peers.led_by(peer) for peer in alive}
         leads[node] = len(led)
-        few = len(led) - 1 - len(led) // 10  # who leads fewer is to have one more
-        if min(leads.values()) >= few:
+        threshold = len(led) - 1 - len(led) // 10  # a node below this gets one more
+        if min(leads.values()) >= threshold:
             return
-        for group in sorted(led, key=lambda each: (-each.rate, each.name)):
+        for group in sorted(led, key=lambda g: (-g.rate, g.name)):
             voters = group.core.replica.configuration.voters
-            nodes = [each for each in voters if each in leads]
-            least = min(nodes, key=lambda each: (leads[each], each), default=node)
-            if leads[least] < few:
+            nodes = [voter for voter in voters if voter in leads]
+            least = min(nodes, key=lambda voter: (leads[voter], voter), default=node)
+            if leads[least] < threshold:
                 transfer = control_pb2.TransferLeadership(to=least)
                 self._command(group, control_pb2.CommandRequest(transfer_leadership=transfer))
                 return

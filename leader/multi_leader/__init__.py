@@ -1,27 +1,28 @@
-"""Several leaders: every node takes writes, for instance one in each data centre.
+"""Multi-leader replication: every node accepts writes, for instance one per data centre.
 
-``mode`` says when a leader answers, and so what becomes of two writes of one key at once.
+``mode`` sets when a leader acknowledges a write, and so how concurrent writes to a key are handled.
 
-- ``async`` (``core``): at once, and the others hear of it afterwards. Nobody waits for a far data
-  centre, and conflicts are found when it is too late to refuse them: the latest write wins, or all
-  are kept, or each key has one leader that takes its writes (``home``). As in MySQL's and
+* ``async`` (``core``): immediately; replication follows. No client waits for a remote data centre,
+  but conflicts are detected too late to reject them: the last write wins, or all are kept as
+  siblings, or each key has one leader that takes its writes (``home``). As in MySQL's and
   PostgreSQL's multi-source replication, CouchDB, and DynamoDB's global tables.
-- ``certified`` (``certified``): when all agree on the order, and nobody else has written the key in
-  between. As in MySQL Group Replication and Galera.
+* ``certified`` (``certified``): once the nodes agree on the order, and only if no other write to
+  the key was committed in between. As in MySQL Group Replication and Galera.
 
-Begin with ``settings``, ``log`` (the writes of each leader), ``keys`` (what a leader holds),
-``peers`` (who tells whom), ``core``.
-The messages and what is on disk: ``protos/leader/v1/multi_leader.proto``.
+Start with ``settings``, ``log`` (the writes of each leader), ``keys`` (a leader's key-value state),
+``peers`` (replication topology and progress), ``core``. Messages and disk format are in
+``protos/leader/v1/multi_leader.proto``.
 
-What ``async`` guarantees while disks forget nothing:
+Guarantees of ``async``, as long as no disk loses data:
 
-* Leaders that can talk come to hold the same, whatever was lost, late, doubled or in another order.
-* With ``causal``, nobody sees an answer without what it answers, if clients stay with one leader.
-* A write reaches everybody even if its leader dies after it has told one other.
-* A deleted key does not come back: its tombstone stays until every leader has it.
+* Leaders that can communicate converge, despite lost, delayed, duplicated or reordered messages.
+* With ``causal``, a client that stays with one leader never sees a write without the writes that it
+  depends on.
+* A write reaches all leaders even if its origin fails after replicating it to just one other.
+* A deleted key does not reappear: its tombstone is kept until every leader has it.
 
-Members are fixed. Nobody hands over or is elected: a leader that dies takes nothing away but its
-own last writes, until it is back.
+Membership is fixed, and there is no election or leadership transfer: when a leader fails, only its
+own unreplicated writes are unavailable until it returns.
 """
 
 from random import Random

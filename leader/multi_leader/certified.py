@@ -1,12 +1,12 @@
-"""Leaders that agree on the order of all writes, and the first committer wins (``"certified"``).
+"""Certification-based replication: one order of all writes, and the first committer wins.
 
-As in MySQL Group Replication and Galera. Each write says which version of its key it is based on.
-All nodes apply the same log, which is that of ``leader.raft``, and each comes to the same verdict
-by itself: a write is refused if another one of its key was committed in between. So two leaders
-that write a key at once never both succeed, and the loser is told.
+This is ``mode = "certified"``, as in MySQL Group Replication and Galera. Each write names the
+version of its key that it is based on. All nodes apply the same log (``leader.raft``) and
+independently reach the same verdict: a write is rejected if another write to its key was committed
+in between. So concurrent writes to a key never both succeed, and the loser gets a conflict error.
 
-Those systems keep an index of the last change of each key, which has to be cleaned up in step on
-all nodes and handed to new ones. Here the state itself is that index.
+Those systems keep an index of the last change of each key, which must be pruned consistently on all
+nodes and transferred to new ones. Here the state itself serves as that index.
 """
 
 from collections.abc import Iterable
@@ -52,12 +52,12 @@ from replication.protocol import (
 )
 from replication.v1 import control_pb2, storage_pb2
 
-# What may succeed when it is sent again, to another node or later.
+# Transient errors: a retry may succeed, later or on another node.
 _PASSING = (Indefinite, LeadershipLost, NotLeader, Overloaded, QuorumTimeout, QuorumUnreachable)
 
 
 class CertifyingMachine(StateMachine):
-    """The state of Raft, where a write is refused if its writer had not seen the last one."""
+    """Raft's state machine, but it rejects a write that is not based on the latest version."""
 
     def _once(self, outcome: Outcome, command: Command) -> Outcome:
         result = super()._once(outcome, command)
@@ -74,7 +74,7 @@ class CertifyingMachine(StateMachine):
 
 
 def read_of(version: storage_pb2.Version | None) -> bytes:
-    """Return the context of somebody who has read ``version``."""
+    """Return the context of a client that has read ``version``."""
     read = messages.Read(missing=True) if version is None else messages.Read(
         write_id=version.write_id
     )  # fmt: skip
@@ -82,7 +82,7 @@ def read_of(version: storage_pb2.Version | None) -> bytes:
 
 
 def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
-    """Return those of the log that puts all writes in order."""
+    """Return the settings of the Raft log that orders all writes."""
     local = settings.read is Read.LOCAL
     return RaftSettings(
         heartbeat_ns=settings.heartbeat_ns,
@@ -95,17 +95,17 @@ def raft_settings(settings: MultiLeaderSettings) -> RaftSettings:
 
 @dataclass(slots=True)
 class Proposed:
-    """A write that this leader has taken and that is not in the log yet, as far as it knows."""
+    """A write that this node has accepted and whose outcome it does not know yet."""
 
     request_id: RequestId
     body: Command
     deadline_ns: int
-    sent_ns: int | None = None  # None: it waits for somebody who leads
-    sent: bool = False  # ever: then it may be in the log
+    sent_ns: int | None = None  # None: waiting for a Raft leader
+    sent: bool = False  # sent at least once, so it may be in the log
 
 
 class CertifiedCore:
-    """One leader of several; implements ``replication.protocol.Core``."""
+    """One certified multi-leader node; implements ``replication.protocol.Core``."""
 
     machine_type: ClassVar[type[CertifyingMachine]] = CertifyingMachine
 
@@ -116,9 +116,9 @@ class CertifiedCore:
         self._now_ns = 0
         self.node = membership.node
         self.raft = RaftCore(membership, raft_settings(settings), rng, self.machine_type)
-        self.inner: list[Effect] = []  # what Raft wanted done in the last call
+        self.inner: list[Effect] = []  # Raft's effects in the last call
         self._proposed: dict[int, Proposed] = {}
-        # By request of Raft: a request of a client, or a proposal and the leader that sent it.
+        # By Raft request ID: the client's request ID, or the sender and the number of a proposal.
         self._asked: dict[int, RequestId | tuple[NodeId, int]] = {}
         self._effects: list[Effect] = []
         self._packed: dict[int, messages.MultiLeaderMessage] = {}
@@ -138,7 +138,7 @@ class CertifiedCore:
             self._asked[number] = request_id
             return self._done(now, self.raft.submit(now, number, request))
         if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
-            # A write that is based on no read is based on what its leader holds now.
+            # A blind write is based on the version that this node has now.
             context = body.context if self._check_reads else b""
             context = context or read_of(self.raft.replica.machine.get(body.key))
             body = type(body)(key=body.key, write_id=body.write_id, context=context)
@@ -156,12 +156,14 @@ class CertifiedCore:
         inner: list[Effect] = []
         match message.WhichOneof("kind"):
             case "raft":
-                said = raft_pb2.RaftMessage.FromString(message.raft)
-                inner = self.raft.receive(now, sender, said)
+                raft_message = raft_pb2.RaftMessage.FromString(message.raft)
+                inner = self.raft.receive(now, sender, raft_message)
             case "proposal":
-                asked = message.proposal
-                body: Any = getattr(asked, asked.WhichOneof("request") or "")
-                inner = self._order(now, body, asked.timeout_ms * 1_000_000, (sender, asked.number))
+                proposal = message.proposal
+                body: Any = getattr(proposal, proposal.WhichOneof("request") or "")
+                inner = self._order(
+                    now, body, proposal.timeout_ms * 1_000_000, (sender, proposal.number)
+                )
             case "outcome":
                 self._conclude(message.outcome.number, result_of(message.outcome))
         return self._done(now, inner)
@@ -169,28 +171,28 @@ class CertifiedCore:
     def wake(self, now: Instant) -> list[Effect]:
         """See ``Core``."""
         inner = self.raft.wake(now)
-        for number, each in [*self._proposed.items()]:
-            if each.deadline_ns <= now.monotonic_ns:
+        for number, proposed in [*self._proposed.items()]:
+            if proposed.deadline_ns <= now.monotonic_ns:
                 del self._proposed[number]
-                late = QuorumTimeout(0, 1) if each.sent else Overloaded("nobody orders writes")
-                self._effects.append(Reply(each.request_id, late))
-            elif self._due_ns(each) <= now.monotonic_ns:
-                # Raft's sessions see to it that it takes effect once (dissertation §6.3).
+                error = QuorumTimeout(0, 1) if proposed.sent else Overloaded("nobody orders writes")
+                self._effects.append(Reply(proposed.request_id, error))
+            elif self._due_ns(proposed) <= now.monotonic_ns:
+                # Raft's sessions ensure that it takes effect only once (dissertation §6.3).
                 inner += self._propose(now, number)
         return self._done(now, inner)
 
     def wake_at(self) -> int | None:
         """See ``Core``."""
-        moments = [min(each.deadline_ns, self._due_ns(each)) for each in self._proposed.values()]
+        due = [min(write.deadline_ns, self._due_ns(write)) for write in self._proposed.values()]
         raft_ns = self.raft.wake_at()
-        return min(moments if raft_ns is None else [*moments, raft_ns], default=None)
+        return min(due if raft_ns is None else [*due, raft_ns], default=None)
 
     def flush(self, now: Instant) -> list[Effect]:
         """See ``Core``."""
         inner: list[Effect] = []
         if self.raft.known_leader:
-            for number, each in [*self._proposed.items()]:
-                if each.sent_ns is None:
+            for number, proposed in [*self._proposed.items()]:
+                if proposed.sent_ns is None:
                     inner += self._propose(now, number)
         return self._done(now, inner + self.raft.flush(now))
 
@@ -209,13 +211,13 @@ class CertifiedCore:
         return self.raft.replication_progress(everything=everything)
 
     def _due_ns(self, proposed: Proposed) -> int:
-        # One that could not be sent waits for a leader: see ``flush``.
+        # An unsent proposal waits for a Raft leader: see ``flush``.
         if proposed.sent_ns is None:
             return proposed.deadline_ns
         return proposed.sent_ns + self._again_after_ns
 
     def _propose(self, now: Instant, number: int) -> list[Effect]:
-        """Ask whoever leads the log to append a write."""
+        """Ask the Raft leader to append a write."""
         proposed, leader = self._proposed[number], self.raft.known_leader
         if not leader:
             proposed.sent_ns = None
@@ -224,9 +226,9 @@ class CertifiedCore:
         left_ns = proposed.deadline_ns - now.monotonic_ns
         if leader == self.node:
             return self._order(now, proposed.body, left_ns, (leader, number))
-        asked = numbered(number, proposed.body)
-        asked.timeout_ms = max(1, left_ns // 1_000_000)
-        self._effects.append(Send(leader, messages.MultiLeaderMessage(proposal=asked)))
+        proposal = numbered(number, proposed.body)
+        proposal.timeout_ms = max(1, left_ns // 1_000_000)
+        self._effects.append(Send(leader, messages.MultiLeaderMessage(proposal=proposal)))
         return []
 
     def _order(
@@ -237,7 +239,7 @@ class CertifiedCore:
         return self.raft.submit(now, number, Request(body, now.monotonic_ns + left_ns))
 
     def _conclude(self, number: int, result: Response | OperationError) -> None:
-        """Answer the client of a proposal, unless it may still succeed."""
+        """Reply to the client of a proposal, or schedule a retry after a transient error."""
         proposed = self._proposed.get(number)
         if proposed is None:
             return
@@ -253,11 +255,11 @@ class CertifiedCore:
         self._effects.append(Reply(proposed.request_id, result))
 
     def _done(self, now: Instant, inner: list[Effect]) -> list[Effect]:
-        """Return what is to be done, with the answers and the messages of Raft as ours."""
+        """Return the pending effects, with Raft's replies and messages translated."""
         self._now_ns, self.inner = now.monotonic_ns, inner
         for effect in inner:
             if isinstance(effect, Send):
-                packed = self._packed.get(id(effect.message))  # one for several followers
+                packed = self._packed.get(id(effect.message))  # shared between followers
                 if packed is None:
                     raft = effect.message.SerializeToString()
                     packed = messages.MultiLeaderMessage(raft=raft)
@@ -276,8 +278,8 @@ class CertifiedCore:
     ) -> None:
         if isinstance(asked, int):
             if isinstance(result, storage_pb2.GetResponse | storage_pb2.TransactResponse):
-                for each in getattr(result, "reads", [result]):
-                    each.context = read_of(each.versions[0] if each.versions else None)
+                for read in getattr(result, "reads", [result]):
+                    read.context = read_of(read.versions[0] if read.versions else None)
             self._effects.append(Reply(asked, result))
         elif asked[0] == self.node:
             self._conclude(asked[1], result)

@@ -1,7 +1,7 @@
-"""Copies of all keys, for leaders that lack more than the log still has.
+"""Snapshot transfer ("copies") to leaders that need writes that the log has dropped.
 
-A copy is what its sender held at one moment, and the receiver shows all of it at once or nothing.
-Else readers would see answers without what they answer.
+A snapshot is the sender's state at one moment, and the receiver installs it atomically. Otherwise
+readers could see a write without the writes that it depends on.
 """
 
 from collections.abc import Callable
@@ -20,18 +20,18 @@ from replication.values.versions import Siblings, decode, encode
 
 @dataclass(slots=True)
 class Receiving:
-    """A copy that somebody sends, as far as it is here."""
+    """A partly received snapshot."""
 
     sender: NodeId
-    copy: int  # ascends with each sender
-    upto: Positions  # what it stands for
+    copy: int  # snapshot number, increasing per sender
+    upto: Positions  # the writes that the snapshot covers
     heard_ns: int
     pages: int = 0
     keys: list[messages.Held] = field(default_factory=list)
 
 
 class Copies:
-    """Sends copies part by part, and takes one at a time."""
+    """Sends snapshots page by page, and receives one snapshot at a time."""
 
     def __init__(
         self,
@@ -44,14 +44,14 @@ class Copies:
         self._log = log
         self._send = send
         self._page_bytes = settings.copy_bytes_max
-        self._silence_ns = settings.relay_after_ns  # then a peer is away, as sender or receiver
+        self._silence_ns = settings.relay_after_ns  # a peer silent for longer is suspected
         self._receiving: Receiving | None = None
 
     def _is_away(self, now_ns: int, peer: Peer) -> bool:
         return now_ns - peer.heard_ns > self._silence_ns
 
     def begin(self, now_ns: int, peer: Peer, number: int) -> None:
-        """Begin to send everything to ``peer``; to one that is away once it is back."""
+        """Start sending a snapshot to ``peer``, unless it is suspected."""
         if self._is_away(now_ns, peer):
             return
         pages: list[list[tuple[str, Siblings]]] = [[]]
@@ -61,17 +61,19 @@ class Copies:
                 pages.append([])
                 size = 0
             pages[-1].append((key, siblings))
-            size += sum(len(each.value) for each in siblings.versions.values()) + len(key) + 64
+            size += (
+                sum(len(version.value) for version in siblings.versions.values()) + len(key) + 64
+            )
         peer.copying = Copying(number, dict(self._log.applied), pages)
         self.go_on(now_ns, peer)
 
     def go_on(self, now_ns: int, peer: Peer) -> None:
-        """Send the next part, or the last one again."""
+        """Send the first page that ``peer`` has not acknowledged."""
         copying = peer.copying
         if copying is None:
             return
         if not copying.taken and self._is_away(now_ns, peer):
-            peer.copying = None  # it would only grow old
+            peer.copying = None  # the snapshot would be outdated when the peer returns
             return
         page = messages.Page(copy=copying.number, page=copying.taken)
         for key, siblings in copying.pages[copying.taken]:
@@ -82,7 +84,7 @@ class Copies:
         self._send(peer.node, "page", page)
 
     def taken(self, now_ns: int, peer: Peer, taken: messages.PageTaken) -> None:
-        """Take the word of ``peer`` on how many parts it has."""
+        """Handle the acknowledgement in which ``peer`` reports how many pages it has."""
         copying = peer.copying
         if copying is None or taken.copy != copying.number:
             return
@@ -98,36 +100,42 @@ class Copies:
             self.go_on(now_ns, peer)
 
     def take(self, now_ns: int, sender: NodeId, page: messages.Page) -> None:
-        """Take a part, if it is the next one."""
-        upto, of = numbers(page.applied), self._receiving
+        """Accept a page if it is the next one, and install the snapshot after the last."""
+        upto, receiving = numbers(page.applied), self._receiving
         if includes(self._log.applied, upto):
-            return  # all of it is here: the sender hears that with the news
-        if of is None or (of.sender, of.copy) != (sender, page.copy):
-            next_one = of is not None and of.sender == sender and of.copy < page.copy
-            if of is not None and not next_one and now_ns - of.heard_ns <= self._silence_ns:
+            return  # already applied: the sender learns that from the next heartbeat
+        if receiving is None or (receiving.sender, receiving.copy) != (sender, page.copy):
+            newer = (
+                receiving is not None and receiving.sender == sender and receiving.copy < page.copy
+            )
+            if (
+                receiving is not None
+                and not newer
+                and now_ns - receiving.heard_ns <= self._silence_ns
+            ):
                 return
-            of = self._receiving = Receiving(sender, page.copy, upto, now_ns)
-        of.heard_ns = now_ns
+            receiving = self._receiving = Receiving(sender, page.copy, upto, now_ns)
+        receiving.heard_ns = now_ns
         answer = messages.PageTaken(copy=page.copy)
         if not includes(upto, self._keys.deletes.forgotten):
-            # It may hold what was deleted since, and forgotten here.
+            # The snapshot may contain deleted keys whose tombstones this node has purged.
             answer.outdated = True
-        elif page.page == of.pages:
-            of.pages += 1
-            of.keys += page.keys
+        elif page.page == receiving.pages:
+            receiving.pages += 1
+            receiving.keys += page.keys
             if page.upto:
-                self._show(of)
-        answer.pages = of.pages
+                self._show(receiving)
+        answer.pages = receiving.pages
         self._send(sender, "page_taken", answer)
 
     def _show(self, whole: Receiving) -> None:
-        """Take over a copy, and go on behind it."""
-        for each in whole.keys:
-            self._keys.merge(each.key, decode(each.siblings))
+        """Install a complete snapshot, and advance the log past it."""
+        for item in whole.keys:
+            self._keys.merge(item.key, decode(item.siblings))
         self._keys.changes += self._log.jump(whole.upto)
         self._receiving = None
 
     def drop_needless(self) -> None:
-        """Drop the parts of a copy if others have brought the same meanwhile."""
+        """Discard a partial snapshot if its writes have arrived by another route."""
         if self._receiving is not None and includes(self._log.applied, self._receiving.upto):
             self._receiving = None

@@ -1,4 +1,4 @@
-"""Leaders that answer at once and tell each other afterwards (``mode = "async"``)."""
+"""Leaders that acknowledge writes immediately and replicate afterwards (``mode = "async"``)."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -46,7 +46,7 @@ from replication.values.counters_and_sets import shown
 from replication.values.versions import Siblings, decode, encode, without_value
 
 ORIGIN: Final = b"origin"
-WAITING_MAX: Final = 10_000  # writes that came before what they follow
+WAITING_MAX: Final = 10_000  # limit on buffered writes that arrived before their dependencies
 
 _RESPONSES: Final[dict[type[Message], Any]] = {
     storage_pb2.PutRequest: storage_pb2.PutResponse,
@@ -57,25 +57,25 @@ _RESPONSES: Final[dict[type[Message], Any]] = {
 
 @dataclass(slots=True)
 class Asked:
-    """A write that the home of its key was asked to take."""
+    """A write that was forwarded to the home leader of its key."""
 
     request_id: RequestId
     deadline_ns: int
 
 
 class AsyncCore:
-    """One leader of several; implements ``replication.protocol.Core``."""
+    """One asynchronous multi-leader node; implements ``replication.protocol.Core``."""
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings, rng: Random) -> None:
         self.node, self.members = membership.node, membership.members
         self._settings = settings
-        self.peers = {each: Peer(each) for each in self.members if each != self.node}
+        self.peers = {node: Peer(node) for node in self.members if node != self.node}
         self.log = Log()
         self.keys = Keys(settings, len(self.peers))
         self.routes = Routes(membership, settings)
         self._copies = Copies(self.keys, self.log, self._send, settings)
         self._taken = Taken()
-        self._waiting: dict[tuple[str, int], messages.Record] = {}  # for what precedes them
+        self._waiting: dict[tuple[str, int], messages.Record] = {}  # for their dependencies
         self._asked: dict[int, Asked] = {}
         self._flushed: dict[str, Siblings] = {}  # keys that changed in the last turn
         self._beat_ns = 0
@@ -83,7 +83,7 @@ class AsyncCore:
         self._effects: list[Effect] = []
         self._counters = dict.fromkeys(("writes", "reads", "records_sent", "records_applied"), 0)
 
-    # The seam.
+    # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """See ``Core``."""
@@ -134,9 +134,9 @@ class AsyncCore:
             case "page_taken":
                 self._copies.taken(self._now_ns, peer, message.page_taken)
             case "proposal":
-                asked = message.proposal
-                body: Any = getattr(asked, asked.WhichOneof("request") or "")
-                answer = storage_pb2.PipelineResult(number=asked.number)
+                proposal = message.proposal
+                body: Any = getattr(proposal, proposal.WhichOneof("request") or "")
+                answer = storage_pb2.PipelineResult(number=proposal.number)
                 fill(answer, self._take(now, body))
                 self._send(sender, "outcome", answer)
             case "outcome":
@@ -148,37 +148,39 @@ class AsyncCore:
     def wake(self, now: Instant) -> list[Effect]:
         """See ``Core``."""
         self._now_ns = now.monotonic_ns
-        for number, asked in [*self._asked.items()]:
-            if asked.deadline_ns <= self._now_ns:
+        for number, forwarded in [*self._asked.items()]:
+            if forwarded.deadline_ns <= self._now_ns:
                 del self._asked[number]
-                self._reply(asked.request_id, QuorumTimeout(0, 1))
+                self._reply(forwarded.request_id, QuorumTimeout(0, 1))
         return self._done()
 
     def wake_at(self) -> int | None:
         """See ``Core``."""
-        deadlines = (each.deadline_ns for each in self._asked.values())
+        deadlines = (forwarded.deadline_ns for forwarded in self._asked.values())
         return min((self._beat_ns, *deadlines)) if self.peers else None
 
     def flush(self, now: Instant) -> list[Effect]:
-        """See ``Core``: tell the others what they are to hear from here."""
+        """See ``Core``: send records, snapshot pages and heartbeats to the peers."""
         self._now_ns = now.monotonic_ns
         self._flushed, self.keys.merged = self.keys.merged, {}
-        beats = self._now_ns >= self._beat_ns
-        if beats:
+        heartbeat = self._now_ns >= self._beat_ns
+        if heartbeat:
             self._beat_ns = self._now_ns + self._settings.heartbeat_ns
             self._forget()
             self._copies.drop_needless()
         for peer in self.peers.values():
-            if beats:
+            if heartbeat:
                 self.routes.repeat(self._now_ns, peer)
                 self._copies.go_on(self._now_ns, peer)
             records: list[messages.Record] = []
             if peer.origin and peer.copying is None:
-                records, more = self.routes.records(self._now_ns, self.log, peer, self.origin)
-                if more:
+                records, needs_snapshot = self.routes.records(
+                    self._now_ns, self.log, peer, self.origin
+                )
+                if needs_snapshot:
                     self._copies.begin(self._now_ns, peer, next(self._numbers))
-            if beats or records:
-                self._tell(peer.node, records, gap=beats and bool(self._waiting))
+            if heartbeat or records:
+                self._tell(peer.node, records, gap=heartbeat and bool(self._waiting))
         return self._done()
 
     def status(self) -> control_pb2.NodeStatus:
@@ -186,11 +188,11 @@ class AsyncCore:
         silent_ns = self._now_ns - self._settings.relay_after_ns
         peers = [
             control_pb2.PeerStatus(
-                node=each.node,
-                alive=each.heard_ns > silent_ns,
-                match_index=each.applied.get(self.origin, 0),
+                node=peer.node,
+                alive=peer.heard_ns > silent_ns,
+                match_index=peer.applied.get(self.origin, 0),
             )
-            for each in self.peers.values()
+            for peer in self.peers.values()
         ]
         return control_pb2.NodeStatus(
             node=self.node,
@@ -207,7 +209,7 @@ class AsyncCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         """See ``Core``."""
         for key, siblings in sorted(self.keys.held.items()):
-            versions = [without_value(each) for each in siblings.distinct()]
+            versions = [without_value(version) for version in siblings.distinct()]
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=versions)
 
     def replication_progress(self, *, everything: bool) -> list[KeyProgress]:
@@ -219,44 +221,44 @@ class AsyncCore:
     # Operations.
 
     def home_of(self, key: str) -> NodeId:
-        """Return the leader that takes the writes of ``key``: this one, unless keys have homes."""
+        """Return the leader that takes the writes of ``key``: this one, unless ``home`` is set."""
         if not self._settings.home:
             return self.node
         return self.members[crc32(key.encode()) % len(self.members)]
 
     def _read(self, key: str) -> storage_pb2.GetResponse:
         self._counters["reads"] += 1
-        held = self.keys.of(key)
-        context = self.keys.context(key, held.seen, held)
+        siblings = self.keys.of(key)
+        context = self.keys.context(key, siblings.seen, siblings)
         served = storage_pb2.Served(node=self.node)
-        return storage_pb2.GetResponse(versions=shown(held), context=context, served=served)
+        return storage_pb2.GetResponse(versions=shown(siblings), context=context, served=served)
 
     def _take(self, now: Instant, body: Body) -> StorageResponse | OperationError:
-        """Take a write, or say why not; at the home of its key only if it has not come before."""
+        """Execute a write or return its error. With ``home``, duplicates are not re-executed."""
         if not self._settings.home:
             try:
                 return self._write(now, body)
             except OperationError as error:
                 return error
-        last, place = self._taken.last(body.write_id)
+        last, position = self._taken.last(body.write_id)
         if body.write_id.sequence < last:
             return Indefinite("SUPERSEDED", "a later write of this client was taken before")
         if body.write_id.sequence == last:
-            served = storage_pb2.Served(node=self.node, log_index=place)
-            return _RESPONSES[type(body)](served=served) if place else Conflict(UNEXPECTED)
+            served = storage_pb2.Served(node=self.node, log_index=position)
+            return _RESPONSES[type(body)](served=served) if position else Conflict(UNEXPECTED)
         result: StorageResponse | OperationError
         try:
             result = self._write(now, body)
-            place = result.served.log_index
+            position = result.served.log_index
         except Conflict as error:
-            result, place = error, 0
+            result, position = error, 0
         except OperationError as error:
             return error
-        self.keys.changes += self._taken.note(body.write_id, place)
+        self.keys.changes += self._taken.note(body.write_id, position)
         return result
 
     def _write(self, now: Instant, body: Body) -> StorageResponse:
-        """Write, as the next one of this leader, and number it for the others."""
+        """Apply a client's write locally, and append it to the log for replication."""
         made = self.keys.make(now.wall_ns, body)
         dot = (made.version.dot.actor, made.version.dot.counter)
         if dot not in self.keys.of(body.key).versions and self.keys.apply(body.key, made):
@@ -264,21 +266,23 @@ class AsyncCore:
             record = messages.Record(origin=self.origin, number=number, key=body.key)
             record.siblings = encode(made.write)
             if self._settings.causal:
-                others = {each: at for each, at in self.log.applied.items() if each != self.origin}
+                others = {
+                    origin: at for origin, at in self.log.applied.items() if origin != self.origin
+                }
                 record.after.extend(positions(others))
             self.keys.changes.append(self.log.add(record))
         self._counters["writes"] += 1
         response: Any = _RESPONSES[type(body)]()
         response.served.node = self.node
         if self._settings.home:
-            # Each write of a key has seen those before.
+            # Each write of a key has seen all earlier ones, so the sum is its position.
             response.served.log_index = sum(made.write.vector.tops.values())
         if not isinstance(body, storage_pb2.CompareAndSetRequest):
             response.context = self.keys.context(body.key, made.seen, made.write)
             response.dot.CopyFrom(made.version.dot)
         return response  # type: ignore[no-any-return]
 
-    # What leaders tell each other.
+    # Replication between leaders.
 
     def _tell(self, to: NodeId, records: list[messages.Record], gap: bool) -> None:
         applied = positions(self.log.applied)
@@ -290,29 +294,29 @@ class AsyncCore:
         peer.hear(self._now_ns, news)
         self.keys.deletes.heard(peer)
         if len(self._waiting) > WAITING_MAX:
-            self._waiting.clear()  # it is sent again
+            self._waiting.clear()  # the peers will retransmit them
         for record in news.records:
             if record.number > self.log.applied.get(record.origin, 0):
                 self._waiting[record.origin, record.number] = record
         self._apply()
 
     def _apply(self) -> None:
-        """Apply what waits for nothing any more: the writes of each leader in their order.
+        """Apply the buffered writes whose dependencies are met, each origin's in order.
 
-        With ``causal``, also after whatever their leader had applied before (Lamport's "happened
-        before", as version vectors tell it).
+        With ``causal``, a write also waits for everything that its origin had applied before it
+        (Lamport's happened-before relation, tracked with version vectors).
         """
         applied = self.log.applied
-        moved = bool(self._waiting)
-        while moved:
-            moved = False
+        progressed = bool(self._waiting)
+        while progressed:
+            progressed = False
             for origin in {origin: None for origin, _ in self._waiting}:
                 while record := self._next_of(origin):
                     del self._waiting[origin, record.number]
                     self.keys.changes.append(self.log.add(record))
                     self.keys.merge(record.key, decode(record.siblings))
                     self._counters["records_applied"] += 1
-                    moved = True
+                    progressed = True
         for origin, number in [*self._waiting]:
             if number <= applied.get(origin, 0):
                 del self._waiting[origin, number]
@@ -324,11 +328,11 @@ class AsyncCore:
         return record
 
     def _forget(self) -> None:
-        """Drop what all leaders have: records, and tombstones."""
+        """Drop the log records and the tombstones that all leaders have."""
         if not self.peers:
             return
         everywhere: Positions = {
-            origin: min(number, *(each.applied.get(origin, 0) for each in self.peers.values()))
+            origin: min(number, *(peer.applied.get(origin, 0) for peer in self.peers.values()))
             for origin, number in self.log.applied.items()
         }
         self.keys.changes += self.log.drop(everywhere, self._settings.log_entries_max)
@@ -344,7 +348,7 @@ class AsyncCore:
         self._effects.append(Reply(request_id, result))
 
     def _done(self) -> list[Effect]:
-        """Return what this call wants done; what it has changed is durable before all else."""
+        """Return the effects of this call, with the disk write before all others."""
         effects: list[Effect] = []
         if self.keys.changes:
             effects.append(Persist(self.keys.changes))

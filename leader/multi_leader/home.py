@@ -1,4 +1,4 @@
-"""Writes that a client's leader passes to the home of their key, each taken once."""
+"""Deduplicates writes at a key's home leader, to which the other leaders forward them."""
 
 from typing import Final
 
@@ -10,29 +10,29 @@ CLIENTS_MAX: Final = 100_000
 
 
 class Taken:
-    """The last write of each client here: its sequence, and its place among the key's writes.
+    """Each client's last write here: its sequence number and its position in the key's history.
 
-    At its home a put replaces what it finds. So one that arrives a second time, late, must not
-    replace a later write. The place is 0 where a compare-and-set had found another value.
+    At the home leader a put overwrites the current value, so a delayed duplicate must not overwrite
+    a later write. The position is 0 for a compare-and-set that failed.
     """
 
     def __init__(self) -> None:
         self._last: dict[str, tuple[int, int]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Take over what was durable."""
+        """Restore the saved state."""
         for client, data in saved.scan(CLIENTS):
-            sequence, place = map(int, data.split())
-            self._last[client.decode()] = sequence, place
+            sequence, position = map(int, data.split())
+            self._last[client.decode()] = sequence, position
 
     def last(self, write_id: storage_pb2.WriteId) -> tuple[int, int]:
-        """Return the last write of the same client, (0, 0) if there is none."""
+        """Return (sequence, position) of the same client's last write, or (0, 0)."""
         return self._last.get(write_id.client_id, (0, 0))
 
     def note(self, write_id: storage_pb2.WriteId, place: int) -> list[Write]:
-        """Remember a write; return what is to be made durable with it."""
+        """Record a write; return the disk writes to persist with it."""
         client, writes = write_id.client_id, []
-        self._last.pop(client, None)  # who wrote last is the last to be forgotten
+        self._last.pop(client, None)  # reinsert, so that the least recent client is evicted first
         self._last[client] = write_id.sequence, place
         if len(self._last) > CLIENTS_MAX:
             oldest = next(iter(self._last))

@@ -1,9 +1,9 @@
-"""What several leaders never do, checked at every step of a simulation.
+"""Invariants of multi-leader replication, checked at every step of a simulation.
 
-- A number names one write of a leader for ever.
-- With ``causal``, nobody has a write without those that its leader had applied before.
-- Leaders that have applied the same writes hold the same, whatever came first (strong eventual
-  consistency: Shapiro et al., "Conflict-free Replicated Data Types", 2011).
+* An origin never reuses a sequence number for a different write.
+* With ``causal``, no node has a write without those that its origin had applied before it.
+* Leaders that have applied the same writes have the same state, regardless of order (strong
+  eventual consistency: Shapiro et al., "Conflict-free Replicated Data Types", 2011).
 """
 
 from collections.abc import Sequence
@@ -28,12 +28,12 @@ from replication.v1 import control_pb2, storage_pb2
 from replication.values.versions import Dot, Siblings
 
 Held: TypeAlias = dict[str, int]  # by key: the hash of its live versions
-DOTS_MAX: Final = 65_536  # cached: every step hashes all live versions of what it changed
+DOTS_MAX: Final = 65_536  # cache size: each step hashes all live versions of the keys it changed
 Step: TypeAlias = tuple[list[messages.Record], frozenset[tuple[str, int]], int]
 
 
 class AsyncInvariants:
-    """Watches every node of one cluster."""
+    """Checks the invariants of ``async`` mode on every node of one cluster."""
 
     def __init__(self, settings: MultiLeaderSettings) -> None:
         self._causal = settings.causal
@@ -43,24 +43,24 @@ class AsyncInvariants:
         self._contents: dict[frozenset[tuple[str, int]], tuple[NodeId, int]] = {}
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """What is checked here rests on no clock."""
+        """Do nothing: these checks do not depend on clocks."""
 
     def submitted(self, node: NodeId, body: RequestBody) -> None: ...
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """What clients are told is the business of the checks."""
+        """Do nothing: the history checkers verify the responses."""
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
-        """A wiped node begins with nothing, and is another leader from then on."""
+        """Do nothing: a wiped node restarts empty, as a new origin."""
 
     def started(self, node: NodeId, core: Core) -> None:
-        """Take what was durable."""
+        """Hash the state that the node has restored from disk."""
         assert isinstance(core, AsyncCore)
         self._held[node] = {key: _live(siblings) for key, siblings in core.keys.held.items()}
         self._sums[node] = sum(self._held[node].values())
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
-        """Return what the step has applied, and what the node holds then."""
+        """Check causal order; return the applied records, the version vector and the state hash."""
         assert isinstance(core, AsyncCore), "these are its invariants"
         records, copied = [], False
         for effect in effects:
@@ -85,44 +85,44 @@ class AsyncInvariants:
         return records, frozenset(core.log.applied.items()), self._sums[node]
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Compare it with the others, now that they may hear of it."""
+        """Compare the step with those of other nodes, now that it is visible to them."""
         assert isinstance(token, tuple), "the token is what stepped returned"
-        records, applied, held = token
+        records, applied, state_hash = token
         for record in records:
-            said = self._records.setdefault((record.origin, record.number), record.siblings)
-            assert said == record.siblings, (
+            first = self._records.setdefault((record.origin, record.number), record.siblings)
+            assert first == record.siblings, (
                 f"A number names one write: {node} has another {record.number} of {record.origin}"
             )
-        other, same = self._contents.setdefault(applied, (node, held))
-        assert same == held, (
+        other, expected_hash = self._contents.setdefault(applied, (node, state_hash))
+        assert expected_hash == state_hash, (
             f"Equal writes make equal replicas: {node} and {other} have the same, and differ"
         )
 
 
 class CertifiedInvariants(RaftInvariants):
-    """Those of Raft, for the log that puts all writes in order."""
+    """Raft's invariants, for the log that orders all writes."""
 
     def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
         super().__init__(settings, nodes)
         self.inherit([], CommittedState(settings, CertifyingMachine))
 
     def started(self, node: NodeId, core: Core, durable_index: int = 0) -> None:
-        """Look at the Raft node inside."""
+        """Check the embedded Raft node after a start."""
         assert isinstance(core, CertifiedCore), "these are its invariants"
         super().started(node, core.raft, durable_index)
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> RaftStep | None:
-        """Look at what the Raft node inside wanted done."""
+        """Check the effects of the embedded Raft node."""
         assert isinstance(core, CertifiedCore), "these are its invariants"
         return super().stepped(node, core.raft, core.inner)
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Look at the Raft node inside."""
+        """Check the released step of the embedded Raft node."""
         assert isinstance(core, CertifiedCore), "these are its invariants"
         super().released(node, core.raft, token)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check reads. A leader answers writes whose commit it knows only from another."""
+        """Check reads only: a node may acknowledge a write before it sees the commit locally."""
         if isinstance(body, storage_pb2.GetRequest):
             super().replied(node, body, result)
         elif not isinstance(result, OperationError | control_pb2.CommandResponse):
@@ -139,8 +139,8 @@ def invariants(
 
 
 def _live(siblings: Siblings) -> int:
-    """Return a hash of the versions that a reader would see. Tombstones go at different times."""
-    return sum(_hash(dot) for dot, each in siblings.versions.items() if not each.tombstone)
+    """Hash the versions visible to readers; nodes purge tombstones at different times."""
+    return sum(_hash(dot) for dot, version in siblings.versions.items() if not version.tombstone)
 
 
 @lru_cache(maxsize=DOTS_MAX)

@@ -1,4 +1,4 @@
-"""The writes of all leaders, in the order of each, until everybody has them."""
+"""The replication log: each leader's writes in order, kept until all leaders have them."""
 
 from collections.abc import Iterable, Mapping
 from typing import Final, TypeAlias
@@ -6,8 +6,8 @@ from typing import Final, TypeAlias
 from leader.v1 import multi_leader_pb2 as messages
 from replication.protocol import Erase, Put, Saved, Write
 
-Origin: TypeAlias = str  # a leader and the life in which its disk was new: "n1#17"
-Positions: TypeAlias = dict[Origin, int]  # by origin: all its writes up to that number
+Origin: TypeAlias = str  # a leader and the process lifetime that initialised its disk: "n1#17"
+Positions: TypeAlias = dict[Origin, int]  # version vector: by origin, all writes up to that number
 
 SPACE: Final = "log"
 META: Final = "meta"
@@ -15,15 +15,15 @@ DROPPED: Final = b"dropped"
 
 
 class Log:
-    """What this node has applied of each leader. Nothing is applied before what precedes it."""
+    """The writes that this node has applied, by origin, in order and without gaps."""
 
     def __init__(self) -> None:
         self.applied: Positions = {}
-        self._dropped: Positions = {}  # gone from the log: everybody had them, or it was too long
+        self._dropped: Positions = {}  # truncated: all leaders had them, or the log was too long
         self._records: dict[Origin, list[messages.Record]] = {}
 
     def load(self, saved: Saved) -> None:
-        """Take over what was durable."""
+        """Restore the saved state."""
         dropped = messages.News.FromString(saved.get(META, DROPPED) or b"")
         self._dropped = numbers(dropped.applied)
         self.applied = dict(self._dropped)
@@ -31,7 +31,7 @@ class Log:
             self._append(messages.Record.FromString(data))
 
     def add(self, record: messages.Record) -> Write:
-        """Append the next write of its leader; return what is to be made durable."""
+        """Append the next write of its origin; return the disk write that persists it."""
         self._append(record)
         return Put(SPACE, _key(record.origin, record.number), record.SerializeToString())
 
@@ -42,16 +42,16 @@ class Log:
         self._records.setdefault(record.origin, []).append(record)
 
     def has(self, origin: Origin, number: int) -> bool:
-        """Tell whether all writes behind ``number`` are still here."""
+        """Return whether the log still has all writes of ``origin`` after ``number``."""
         return number >= self._dropped.get(origin, 0)
 
     def behind(self, origin: Origin, number: int, most: int) -> list[messages.Record]:
-        """Return at most so many writes of ``origin`` that follow ``number``."""
+        """Return up to ``most`` writes of ``origin`` that follow ``number``."""
         start = number - self._dropped.get(origin, 0)
         return self._records.get(origin, [])[start : start + most]
 
     def drop(self, upto: Positions, longest: int) -> list[Write]:
-        """Forget the writes up to ``upto``, and the oldest of a log that is too long."""
+        """Drop the writes up to ``upto``, and keep at most ``longest`` per origin."""
         writes: list[Write] = []
         for origin, records in self._records.items():
             number = max(upto.get(origin, 0), self.applied[origin] - longest)
@@ -63,7 +63,7 @@ class Log:
         return [*writes, self._dropped_write()] if writes else []
 
     def jump(self, upto: Positions) -> list[Write]:
-        """Go on from ``upto``: a copy of somebody's state has brought what was before."""
+        """Advance to ``upto``: a snapshot from a peer has supplied the earlier writes."""
         writes: list[Write] = []
         for origin, number in upto.items():
             if number > self.applied.get(origin, 0):
@@ -78,18 +78,18 @@ class Log:
 
 
 def includes(one: Mapping[Origin, int], other: Mapping[Origin, int]) -> bool:
-    """Tell whether who is at ``one`` has all that who is at ``other`` has."""
+    """Return whether version vector ``one`` includes every write in ``other``."""
     return all(one.get(origin, 0) >= number for origin, number in other.items())
 
 
 def positions(numbers: Mapping[Origin, int]) -> list[messages.Position]:
-    """Return the same as messages."""
-    return [messages.Position(origin=each, number=number) for each, number in numbers.items()]
+    """Convert a version vector to protobuf messages."""
+    return [messages.Position(origin=origin, number=number) for origin, number in numbers.items()]
 
 
 def numbers(positions: Iterable[messages.Position]) -> Positions:
-    """Return the same as a dictionary."""
-    return {each.origin: each.number for each in positions}
+    """Convert protobuf messages to a version vector."""
+    return {position.origin: position.number for position in positions}
 
 
 def _key(origin: Origin, number: int) -> bytes:

@@ -1,4 +1,4 @@
-"""The other leaders: how far each is, and who tells it what."""
+"""The replication progress of the other leaders, and routing of writes by topology."""
 
 from dataclasses import dataclass, field
 
@@ -14,31 +14,32 @@ BATCH_BYTES = 1024 * 1024
 
 @dataclass(slots=True)
 class Copying:
-    """All keys on their way to a leader that lacks more than the log has."""
+    """A snapshot being sent to a leader that needs writes that the log has dropped."""
 
     number: int
-    upto: Positions  # what all of them together stand for
+    upto: Positions  # the writes that the snapshot covers
     pages: list[list[tuple[str, Siblings]]]
     taken: int = 0
 
 
 @dataclass(slots=True)
 class Peer:
-    """One other leader, as this one sees it."""
+    """This node's view of another leader."""
 
     node: NodeId
-    origin: Origin = ""  # not heard of yet
+    origin: Origin = ""  # empty until its first message
     heard_ns: int = 0
-    applied: Positions = field(default_factory=dict)  # as it has told
+    applied: Positions = field(default_factory=dict)  # as reported by the peer
     sent: Positions = field(default_factory=dict)
-    level_ns: dict[Origin, int] = field(default_factory=dict)  # last time it got on, or had all
+    # By origin: when the peer last made progress or was up to date.
+    level_ns: dict[Origin, int] = field(default_factory=dict)
     copying: Copying | None = None
 
     def hear(self, now_ns: int, news: messages.News) -> None:
-        """Take what it tells of itself. News may come late, so nothing goes back."""
+        """Record the peer's progress. Reports may be delayed, so progress never decreases."""
         self.heard_ns = now_ns
         if news.origin != self.origin:
-            # It has a new disk, or has been heard for the first time.
+            # The peer has a new disk, or this is its first message.
             self.origin, self.applied, self.sent, self.level_ns = news.origin, {}, {}, {}
             self.copying = None
         for origin, number in numbers(news.applied).items():
@@ -49,10 +50,10 @@ class Peer:
         if news.gap:
             self.sent = dict(self.applied)
         if self.copying is not None and includes(self.applied, self.copying.upto):
-            self.copying = None  # others were faster
+            self.copying = None  # it has caught up through other leaders
 
     def copied(self) -> None:
-        """It has taken the last part of the copy."""
+        """Record that the peer has acknowledged the last page of the snapshot."""
         assert self.copying is not None, "it took a part of one"
         for origin, number in self.copying.upto.items():
             self.applied[origin] = max(number, self.applied.get(origin, 0))
@@ -61,13 +62,13 @@ class Peer:
 
 
 class Routes:
-    """Whom this leader tells at once, and whom it helps out."""
+    """Selects the writes to send to each peer: immediately by topology, or later as a relay."""
 
     def __init__(self, membership: Membership, settings: MultiLeaderSettings) -> None:
         members, node = membership.members, membership.node
         self._relays = settings.topology is not Topology.ALL
         self._relay_after_ns = settings.relay_after_ns
-        self._next = {each for each in members if each != node}
+        self._next = {member for member in members if member != node}
         if node not in members:
             self._next = set()
         elif settings.topology is Topology.RING:
@@ -76,11 +77,12 @@ class Routes:
             self._next = {members[0]}
 
     def wants(self, now_ns: int, peer: Peer, origin: Origin, own: Origin) -> bool:
-        """Tell whether ``peer`` is to get the writes of ``origin`` from here.
+        """Return whether this node should send the writes of ``origin`` to ``peer``.
 
-        In a ring and a star everybody passes on what it hears; where all tell all, nobody does. But
-        a leader that has not got on for a while gets what it lacks from whoever has it. So what a
-        dead leader had told only some of, and what a dead one stood in the way of, still arrives.
+        In a ring or a star every node forwards the writes that it receives; in all-to-all none
+        does. But a leader that has made no progress for ``relay_after`` gets the missing writes
+        from any node that has them. So writes still arrive if their origin failed after reaching
+        only some peers, or if a node on their path failed.
         """
         late_ns = now_ns - peer.level_ns.setdefault(origin, now_ns)
         at_once = peer.node in self._next and (self._relays or origin == own)
@@ -89,8 +91,8 @@ class Routes:
     def records(
         self, now_ns: int, log: Log, peer: Peer, own: Origin
     ) -> tuple[list[messages.Record], bool]:
-        """Return what ``peer`` is to be sent now, and whether it lacks more than the log has."""
-        found: list[messages.Record] = []
+        """Return the records to send to ``peer`` now, and whether it needs a snapshot."""
+        batch: list[messages.Record] = []
         size = 0
         for origin, number in log.applied.items():
             if peer.applied.get(origin, 0) >= number or origin == peer.origin:
@@ -101,16 +103,16 @@ class Routes:
                 continue
             if not log.has(origin, sent):
                 return [], True
-            for record in log.behind(origin, sent, BATCH_RECORDS - len(found)):
+            for record in log.behind(origin, sent, BATCH_RECORDS - len(batch)):
                 if size > BATCH_BYTES:
                     break
-                found.append(record)
+                batch.append(record)
                 size += len(record.siblings)
                 peer.sent[origin] = record.number
-        return found, False
+        return batch, False
 
     def repeat(self, now_ns: int, peer: Peer) -> None:
-        """Send again what was sent long ago and has not arrived."""
+        """Schedule the retransmission of records that are overdue for acknowledgement."""
         for origin, number in peer.sent.items():
             applied = peer.applied.get(origin, 0)
             late_ns = now_ns - peer.level_ns.get(origin, now_ns)

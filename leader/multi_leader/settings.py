@@ -1,4 +1,4 @@
-"""What a user may set about several leaders, and what follows from it."""
+"""The settings of a multi-leader cluster, and its guarantees under them."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -10,30 +10,30 @@ from replication.values.versions import Versions
 
 
 class Mode(StrEnum):
-    """When a leader answers."""
+    """When a leader acknowledges a write."""
 
-    ASYNC = "async"  # at once; the others hear of it afterwards
-    CERTIFIED = "certified"  # when all agree that nobody wrote the key first
+    ASYNC = "async"  # immediately; replication follows
+    CERTIFIED = "certified"  # once it is ordered and no other write to the key came first
 
 
 class Topology(StrEnum):
-    """Who tells whom at once (Kleppmann, "Designing Data-Intensive Applications", figure 5-8)."""
+    """Replication topology (Kleppmann, "Designing Data-Intensive Applications", figure 5-8)."""
 
-    ALL = "all"  # every leader tells every other
-    RING = "ring"  # each tells the next
-    STAR = "star"  # all tell the first, which tells all
+    ALL = "all"  # every leader sends to every other
+    RING = "ring"  # each leader sends to the next
+    STAR = "star"  # all send to the first node, which forwards to all
 
 
 class Read(StrEnum):
-    """What a read of certified writes sees."""
+    """The read consistency level in certified mode."""
 
-    LINEARIZABLE = "linearizable"  # every write acknowledged before
-    LOCAL = "local"  # what the asked leader has applied
+    LINEARIZABLE = "linearizable"  # sees every write acknowledged before it
+    LOCAL = "local"  # sees what the contacted leader has applied
 
 
 @dataclass(frozen=True, slots=True)
 class MultiLeaderSettings:
-    """The settings of several leaders; all nodes have the same ones."""
+    """The settings of a multi-leader cluster, the same on all nodes."""
 
     mode: Mode = setting(
         Mode.ASYNC,
@@ -67,7 +67,7 @@ class MultiLeaderSettings:
     election_timeout_max_ns: int = setting(600_000_000, "certified: longest such silence")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid or inconsistent setting."""
         if self.heartbeat_ns < 1:
             yield f"heartbeat is {self.heartbeat_ns}, expected at least 1"
         for name in ("log_entries_max", "copy_bytes_max"):
@@ -88,7 +88,7 @@ class MultiLeaderSettings:
             )
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings to show in column headings."""
         if self.mode is Mode.CERTIFIED:
             return ["certified"]
         phrases = ["async", "one leader per key" if self.home else self.versions.summary]
@@ -104,7 +104,7 @@ class MultiLeaderSettings:
 
 
 def promises(settings: MultiLeaderSettings, members: int) -> Promises:
-    """Return what several leaders with these settings guarantee."""
+    """Return the guarantees of a multi-leader cluster with these settings."""
     if settings.mode is Mode.CERTIFIED:
         return _certified(settings)
     if settings.home:
@@ -118,13 +118,13 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
             forwards=True,
         )
     siblings = settings.versions.keeps_siblings
-    fate = (
+    resolution = (
         "concurrent writes are kept as siblings"
         if siblings
         else "of concurrent writes one stays and the others vanish, acknowledged or not"
     )
     return Promises(
-        f"Any leader answers at once, reads may be stale, and {fate}.",
+        f"Any leader answers at once, reads may be stale, and {resolution}.",
         keeps_siblings=siblings,
         supersedes=siblings,
         durable=siblings,

@@ -3,9 +3,9 @@
 One primary takes all writes and ships its log to standbys; monitors replace it when it fails. Most
 databases work like this, and leave the choices below to their operators.
 
-Begin with ``settings`` (the choices and what each promises), ``log``, then ``primary``, ``standby``
-and ``monitor``. ``core`` has the changes of role, ``replica`` what a node has in every role,
-``progress`` what a primary knows of a standby, ``invariants`` what must hold at every step.
+Begin with ``settings`` (the choices and their guarantees), ``log``, then ``primary``, ``standby``
+and ``monitor``. ``core`` has the role changes, ``replica`` the state common to all roles,
+``progress`` the primary's view of a standby, ``invariants`` the properties checked at every step.
 Messages and disk format are in ``protos/leader/v1/primary_backup.proto``.
 
 The choices, and where they come from:
@@ -20,15 +20,15 @@ The choices, and where they come from:
 * *Failover.* A monitor with a majority of votes for the next *epoch* (Sentinel's configuration
   epoch) promotes the most advanced replica among its voters: first by the epoch, then by the index
   of the last record (the LSN). An epoch has one failover at most.
-  With manual failover an operator promotes a standby (``transfer_leadership``). Until then nobody
-  can write, unless the old primary comes back.
+  With manual failover an operator promotes a standby (``transfer_leadership``). Until then the
+  cluster is unavailable for writes, unless the old primary comes back.
 * *Fencing.* On: every message has an epoch, a node that voted for a newer one refuses older
-  records, and a primary that has heard no majority within ``lease`` demotes itself. Off: an old
-  primary that is cut off goes on, so there are two, until it hears of the new one.
-* *Return.* A node whose log differs from the primary's rewinds to where they parted, as
+  records, and a primary that has heard no majority within ``lease`` demotes itself. Off: a
+  partitioned old primary keeps serving (split brain) until it learns of the new one.
+* *Rejoining.* A node whose log differs from the primary's rewinds to where they diverged, as
   ``pg_rewind`` does, and reports each acknowledged write lost by that (``LogTruncated``). A node
-  that has missed more records than are kept gets a copy of all keys. If more is written meanwhile
-  than is kept, another copy follows, as with the backlog of Redis.
+  that has missed more records than are kept gets a full resync. If more is written meanwhile than
+  is kept, another resync follows, as with the backlog of Redis.
 
 Guarantees:
 
@@ -38,11 +38,11 @@ Guarantees:
   tenth: a lease ends before any monitor may vote.
 * Otherwise the promoted node's log decides, and acknowledged writes that it lacks are lost. Reads
   at a replaced primary are stale.
-* A LOCAL read sees what the asked node has applied.
+* A LOCAL read sees what the contacted node has applied.
 * A definite error means that the operation did not happen: after NotLeader it is in no log.
 
-Not promised, as in the originals: a write that is sent twice is done twice, since there are no
-sessions. A node that was cut off may cause a failover when it returns. A restarted primary does not
+Limits, as in the original systems: a write that is sent twice is applied twice, since there are no
+sessions. A partitioned node may cause a failover when it returns. A restarted primary does not
 resume its epoch: a failover comes first, perhaps back to it. Members are fixed.
 """
 

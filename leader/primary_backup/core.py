@@ -1,4 +1,4 @@
-"""The primary-backup core: what comes in, which role handles it, and the changes of role.
+"""The primary-backup core: dispatches inputs to the current role, and changes roles.
 
                     promoted by a monitor with a majority of votes
         standby ──────────────────────────────────────────────────▶ primary
@@ -53,7 +53,7 @@ class PrimaryBackupCore:
         self._peer_heard_ns: dict[NodeId, int] = {}
         self._told: tuple[event_pb2.Role.ValueType, int, NodeId] | None = None
 
-    # The seam.
+    # The ``Core`` interface.
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         """A former primary is a standby until it is promoted again."""
@@ -63,7 +63,7 @@ class PrimaryBackupCore:
         return self._end()
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Messages from strangers are ignored."""
+        """Messages from non-members are ignored."""
         assert isinstance(message, primary_backup_pb2.PrimaryBackupMessage), "of this backend"
         self._now_ns = now.monotonic_ns
         if sender in self.replica.peers:
@@ -109,7 +109,7 @@ class PrimaryBackupCore:
         return self.monitor.wake_at() if self.primary is None else self.primary.due_ns()
 
     def flush(self, now: Instant) -> list[Effect]:
-        """A primary sends everything from here."""
+        """A primary sends all its replication messages from here."""
         self._now_ns = now.monotonic_ns
         if self.primary is not None:
             self.primary.flush(self._now_ns)
@@ -183,7 +183,7 @@ class PrimaryBackupCore:
                 primary.submit_read(request_id, keys, deadline_ns)
 
     def _primary_for(self, request_id: RequestId, deadline_ns: int) -> Primary | None:
-        """Return this node's service as the primary; if it has none, refuse the request."""
+        """Return the primary role if it can serve the request; otherwise reply with an error."""
         # After a pause the clock shows that the primary may have been replaced.
         self._check_lease()
         if self.primary is None or not self.primary.confirmed:
@@ -191,8 +191,8 @@ class PrimaryBackupCore:
             error = NotLeader(self._known_primary(), self.replica.state.config_epoch)
             self.replica.reply(request_id, error)
         elif deadline_ns <= self._now_ns:
-            late = Overloaded("the deadline passed before the node came to the request")
-            self.replica.reply(request_id, late)
+            expired = Overloaded("the deadline passed before the node came to the request")
+            self.replica.reply(request_id, expired)
         else:
             return self.primary
         return None
@@ -200,8 +200,8 @@ class PrimaryBackupCore:
     def _commanded(
         self, body: control_pb2.CommandRequest
     ) -> control_pb2.CommandResponse | OperationError:
-        """Let an operator replace a dead primary, where nobody else does; return the answer."""
-        self._check_lease()  # it may have been replaced in its sleep
+        """Handle an operator's command for a manual failover; return the response."""
+        self._check_lease()  # it may have been replaced while it was paused
         node, state = self.replica.node, self.replica.state
         if body.WhichOneof("command") != "transfer_leadership":
             return InvalidRequest("primary-backup has fixed members")
@@ -267,7 +267,7 @@ class PrimaryBackupCore:
         self._take_over_if_decided()
 
     def _follows(self, sender: NodeId, epoch: int) -> bool:
-        """Return whether this node accepts ``sender`` as the primary of ``epoch``; if not, tell it.
+        """Return whether this node accepts ``sender`` as primary of ``epoch``; if not, notify it.
 
         With fencing, a node that has voted for a newer epoch refuses, even if it does not know the
         new primary yet.
@@ -281,9 +281,9 @@ class PrimaryBackupCore:
             return False
         if (epoch, sender) != (state.config_epoch, state.primary):
             # Without fencing, an old primary learns of its successor from this.
-            news = self.replica.message()
-            news.down_opinion.down = self.primary is None and self.monitor.down(self._now_ns)
-            self.replica.send(sender, news)
+            notice = self.replica.message()
+            notice.down_opinion.down = self.primary is None and self.monitor.down(self._now_ns)
+            self.replica.send(sender, notice)
             return False
         return True
 
@@ -349,7 +349,7 @@ class PrimaryBackupCore:
         if self.primary is not None and not self.primary.holds_lease(self._now_ns):
             self._demote()
 
-    # What others see.
+    # Externally visible state.
 
     def _known_primary(self) -> NodeId:
         if self.primary is not None:
@@ -366,10 +366,10 @@ class PrimaryBackupCore:
         return event_pb2.ROLE_FOLLOWER
 
     def _end(self) -> list[Effect]:
-        """Observe the role, epoch and known primary if any changed; return the effects."""
-        told = (self._role(), self.replica.state.config_epoch, self._known_primary())
-        if told != self._told:
-            self._told = told
-            role, term, leader = told
+        """Emit an event if the role, epoch or known primary changed; return the effects."""
+        current = (self._role(), self.replica.state.config_epoch, self._known_primary())
+        if current != self._told:
+            self._told = current
+            role, term, leader = current
             self.replica.observe(event_pb2.RoleChanged(role=role, term=term, leader=leader))
         return self.replica.take_effects()

@@ -1,11 +1,11 @@
-"""What must hold at every step of a simulation, in every mode.
+"""Invariants of primary-backup replication, checked at every step of a simulation in every mode.
 
 * An epoch has one primary, and a node does not go back to an older epoch.
 * Two logs with a record of the same index and epoch are equal up to it.
 * With lossless settings, every later primary has all acknowledged writes, and a read at a primary
-  sees every write that was acknowledged before it was asked.
+  sees every write that was acknowledged before the read began.
 
-A node's decision counts once others may have heard of it (see ``replication.simulation.watching``).
+A node's decision counts once other nodes can see it (see ``replication.simulation.watching``).
 A violation raises AssertionError.
 """
 
@@ -29,12 +29,12 @@ from replication.protocol import (
 )
 from replication.v1 import storage_pb2
 
-# What others may rely on: the epoch, and the epoch that this node is the primary of.
+# The externally visible state: the node's epoch, and the epoch it is primary of (0 if none).
 Token: TypeAlias = tuple[Epoch, Epoch]
 
 
 class PrimaryBackupInvariants:
-    """All properties of one cluster; fulfils ``replication.simulation.watching.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.watching.Watcher``."""
 
     def __init__(self, settings: PrimaryBackupSettings, nodes: Sequence[NodeId]) -> None:
         self._lossless = is_lossless(settings, len(nodes))
@@ -54,7 +54,7 @@ class PrimaryBackupInvariants:
         """Do nothing: these checks do not depend on clocks."""
 
     def started(self, node: NodeId, core: Core) -> None:
-        """Check that a restarted node has not forgotten an epoch it had let others know."""
+        """Check that a restarted node has not forgotten an epoch that it had exposed to others."""
         assert isinstance(core, PrimaryBackupCore), "these are its invariants"
         self._checked[node] = (0, 0)
         assert self._void or core.replica.state.epoch >= self._epochs[node], (
@@ -63,7 +63,7 @@ class PrimaryBackupInvariants:
         )
 
     def submitted(self, node: NodeId, body: StorageRequest) -> None:
-        """Note what a read at a primary has to see."""
+        """Record the lowest index that a read at a primary must observe."""
         if is_read(body) and (
             body.consistency == storage_pb2.CONSISTENCY_LEASE
             or (body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED and self._reads_primary)
@@ -132,7 +132,7 @@ class PrimaryBackupInvariants:
             self._void = True
 
     def _register(self, node: NodeId, core: PrimaryBackupCore) -> None:
-        """Check by induction that logs are equal: a record is known by index and epoch."""
+        """Check log matching by induction: index and epoch identify a record."""
         log = core.replica.log
         last_index, last_epoch = self._checked[node]
         if not log.matches(last_index, last_epoch):

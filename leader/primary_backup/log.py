@@ -1,4 +1,4 @@
-"""The replication log of one node, and the database that applying it gives."""
+"""The replication log of one node, and the database that results from applying it."""
 
 from bisect import bisect_right
 from collections import deque
@@ -19,19 +19,19 @@ class Log(raft.Log):
 
     An index is PostgreSQL's LSN or Redis's offset. An epoch has one primary, as a term has one
     leader. The start of every epoch is kept for ever, as in PostgreSQL's timeline history files: it
-    shows where two logs parted even if the records are long gone.
+    shows where two logs diverged even if the records are long gone.
     """
 
     def __init__(self) -> None:
         super().__init__()
-        # Both ascending: epoch i begins at index i of the other list.
+        # Parallel ascending lists: ``_epochs[i]`` begins at ``_starts[i]``.
         self._epochs: list[Epoch] = []
         self._starts: list[Index] = []
 
     def epoch_at(self, index: Index) -> Epoch:
         """Return the epoch of the record at ``index``, trimmed or not."""
-        place = bisect_right(self._starts, index)
-        return self._epochs[place - 1] if place else 0
+        position = bisect_right(self._starts, index)
+        return self._epochs[position - 1] if position else 0
 
     def matches(self, index: Index, term: Epoch) -> bool:
         """Return whether there is, or was, a record of this epoch at ``index``."""
@@ -39,8 +39,8 @@ class Log(raft.Log):
 
     def last_not_above(self, index: Index, term: Epoch) -> Index:
         """Return the last index, at most ``index``, whose epoch is at most this one."""
-        place = bisect_right(self._epochs, term)
-        end = self._starts[place] - 1 if place < len(self._starts) else self.last_index
+        position = bisect_right(self._epochs, term)
+        end = self._starts[position] - 1 if position < len(self._starts) else self.last_index
         return min(index, end, self.last_index)
 
     def epoch_starts(self) -> list[tuple[Epoch, Index]]:
@@ -73,9 +73,9 @@ class Log(raft.Log):
         return self.compact(until)[0]
 
     def begin_at(self, index: Index, history: Sequence[primary_backup_pb2.EpochStart]) -> None:
-        """Begin anew after a checkpoint at ``index``."""
-        self._epochs = [each.epoch for each in history if each.index <= index]
-        self._starts = [each.index for each in history if each.index <= index]
+        """Restart the log after a checkpoint at ``index``."""
+        self._epochs = [start.epoch for start in history if start.index <= index]
+        self._starts = [start.index for start in history if start.index <= index]
         self.restart(index, self.epoch_at(index))
 
     def load(self, saved: Iterable[tuple[bytes, Epoch, bytes]]) -> None:
@@ -96,7 +96,7 @@ class Database:
     def __init__(self) -> None:
         self.applied_index: Index = 0
         self._versions: dict[str, storage_pb2.Version] = {}  # tombstones included
-        # For each record since the checkpoint: its keys, and their versions before.
+        # For each record since the checkpoint: its keys and their previous versions.
         self._undo: deque[list[tuple[str, storage_pb2.Version | None]]] = deque()
 
     def __len__(self) -> int:
@@ -116,9 +116,9 @@ class Database:
         assert index == self.applied_index + 1, "records are applied in order, each once"
         self.applied_index = index
         record = primary_backup_pb2.LogRecord.FromString(data)
-        self._undo.append([(each.key, self._versions.get(each.key)) for each in record.changes])
-        for each in record.changes:
-            self._versions[each.key] = each.version
+        self._undo.append([(item.key, self._versions.get(item.key)) for item in record.changes])
+        for change in record.changes:
+            self._versions[change.key] = change.version
 
     def rewind(self, index: Index) -> None:
         """Undo the records after ``index``, newest first."""

@@ -10,8 +10,8 @@ With fencing, a vote is also a promise: the voter's replica accepts nothing of o
 then on (as an *acceptor* in Paxos, or a term in Raft §5.1). Without it, the replica follows the old
 primary until it hears of the new one.
 
-With manual failover a monitor stands only if an operator tells it to, or if its own node was the
-primary. That node gets votes at once: it cannot be serving while it asks.
+With manual failover a monitor becomes a candidate only on an operator's command, or if its own node
+was the primary. That node gets votes at once: it cannot be serving while it requests them.
 """
 
 from dataclasses import dataclass, field
@@ -29,7 +29,7 @@ Position: TypeAlias = tuple[int, int]  # (epoch, index) of the last record
 # Spreads the requests for votes of monitors that suspect the primary at the same moment.
 JITTER_SHARE = 4
 JITTER_NS_MAX = 1_000_000_000  # Redis: up to 1 s
-# Limits of the settings while a cluster has no primary yet: it can start at once.
+# Caps on the settings while a cluster has no primary yet, so that it starts quickly.
 FIRST_HEARTBEAT_NS = 50_000_000
 FIRST_TIMEOUT_NS = 400_000_000
 
@@ -47,36 +47,37 @@ class Failover:
 
 
 class Monitor:
-    """One node's opinion of the primary, and its attempts at a failover."""
+    """One node's failure detector for the primary, and its failover attempts."""
 
     def __init__(self, replica: Replica, rng: Random) -> None:
         self._replica = replica
         self._rng = rng
-        self.heard_ns = 0  # the primary
+        self.heard_ns = 0  # last contact with the primary
         self.suspects = False
         self.failover: Failover | None = None
         self._down_ns = 0  # suspected if silent until then
-        self._quiet_until_ns = 0  # no failover by this monitor before
+        self._quiet_until_ns = 0  # this monitor starts no failover before then
         self._repeat_ns = 0
         self._agree: set[NodeId] = set()
         self._promised_elsewhere = 0  # the newest epoch that another node voted in
         self._manual = replica.settings.failover is FailoverMode.MANUAL
-        self.ordered = False  # by an operator, to replace the primary
+        self.ordered = False  # an operator has ordered a failover
 
     def start(self, now_ns: int) -> None:
-        """Begin to watch. A restarted node may have heard from a primary just before."""
+        """Start monitoring. A restarted node may have heard from a primary just before."""
         self.heard_ns = now_ns
         at_once = self._replica.state.epoch == 0 or self._resumes
         self._down_ns = now_ns + (self._heartbeat_ns if at_once else self._timeout_ns)
         self._quiet_until_ns = self._down_ns + self._jitter_ns()
         if not self._replica.state.primary:
-            # Whoever is preferred is heard by all before the next one stands.
+            # Stagger by priority, so that a preferred node reaches all voters before the next one
+            # becomes a candidate.
             rank = self._replica.settings.rank(self._replica.node)
             self._quiet_until_ns += rank * FIRST_TIMEOUT_NS
 
     @property
     def _resumes(self) -> bool:
-        """Whether this node was the primary and goes on: only an operator replaces it."""
+        """Whether this node was the primary and resumes that role, as failover is manual."""
         return self._manual and self._replica.state.primary == self._replica.node
 
     @property
@@ -124,7 +125,7 @@ class Monitor:
         return now_ns >= self._down_ns
 
     def wake(self, now_ns: int) -> None:
-        """Do whatever is due to replace a silent primary. Not called while this node is primary."""
+        """Run the failover steps that are due. Not called while this node is the primary."""
         if not self.down(now_ns):
             return
         if not self.suspects:
@@ -172,7 +173,7 @@ class Monitor:
             self._replica.observe(silence)
 
     def _ask(self) -> None:
-        """Ask for what is missing: opinions, votes, or the promotion."""
+        """Send the current phase's outstanding requests: down reports, votes, or the promotion."""
         replica, failover = self._replica, self.failover
         for peer in replica.peers:
             message = replica.message()
@@ -191,7 +192,7 @@ class Monitor:
     # O_DOWN.
 
     def opinion(self, now_ns: int, sender: NodeId, down: bool) -> None:
-        """Take another monitor's opinion."""
+        """Record whether another monitor considers the primary down."""
         if self.suspects and down:
             self._agree.add(sender)
             self._stand_if_agreed(now_ns)
@@ -219,19 +220,21 @@ class Monitor:
     # The failover.
 
     def position(self) -> Position:
-        """Return how far this node's log goes."""
+        """Return the epoch and the index of the last record in this node's log."""
         return (self._replica.log.last_term, self._replica.log.last_index)
 
     def vote(self, now_ns: int, candidate: NodeId, epoch: int, serves: bool) -> None:
         """Answer a request for a vote in ``epoch``. ``serves``: this node is the primary."""
         replica = self._replica
         state = replica.state
-        given = state.voted_for if epoch == state.epoch else ""
-        gone = self.down(now_ns) or (self._manual and candidate == state.primary)
-        granted = not serves and gone and epoch >= state.epoch and given in ("", candidate)
+        voted_for = state.voted_for if epoch == state.epoch else ""
+        primary_down = self.down(now_ns) or (self._manual and candidate == state.primary)
+        granted = (
+            not serves and primary_down and epoch >= state.epoch and voted_for in ("", candidate)
+        )
         if granted:
             replica.counters.votes_granted += 1
-            if not given:
+            if not voted_for:
                 replica.save_state(epoch=epoch, voted_for=candidate)
                 self.failover = None
             self._quiet_until_ns = now_ns + self._timeout_ns + self._jitter_ns()
@@ -248,7 +251,7 @@ class Monitor:
         replica.send(candidate, answer)
 
     def voted(self, now_ns: int, voter: NodeId, epoch: int, position: Position | None) -> None:
-        """Take a vote with the voter's position, or a refusal."""
+        """Record a vote with the voter's log position, or a refusal (None)."""
         failover = self.failover
         if failover is None or failover.epoch != epoch or failover.target:
             return

@@ -1,4 +1,4 @@
-"""The primary: takes writes, replicates them, and acknowledges them when its mode says so."""
+"""The primary: accepts writes, replicates them, and acknowledges them as its mode requires."""
 
 from collections import deque
 
@@ -18,11 +18,11 @@ from replication.v1 import event_pb2, storage_pb2
 
 
 class Primary:
-    """One node's service as the primary of one epoch.
+    """The primary role of one node in one epoch.
 
     Everything that comes in between two calls of ``flush`` shares one message per standby and one
     write to disk. The messages are listed before the write, so standbys write at the same time. The
-    primary's own copy counts at once: conclusions drawn from it are listed after the ``Persist``.
+    primary's own copy counts at once: effects that depend on it are listed after the ``Persist``.
 
     Two indices follow from what the standbys have:
 
@@ -52,8 +52,7 @@ class Primary:
         self._heartbeat_due_ns = now_ns
         self._writes: dict[Index, tuple[RequestId, type[Command]]] = {}
         self._write_deadlines: Deadlines[Index] = Deadlines(self._writes)
-        # Answers that rest on a record which is not committed yet: its index, and what is read, or
-        # the refusal.
+        # Replies that wait for a record to commit: its index, and the keys to read or the conflict.
         self._answers: dict[RequestId, tuple[Index, Keys | Conflict]] = {}
         self._answer_deadlines: Deadlines[RequestId] = Deadlines(self._answers)
         # (index, appended at, keys)
@@ -66,14 +65,14 @@ class Primary:
         # Commits the older epochs' records before the first read.
         self.first_index = self._append(primary_backup_pb2.LogRecord(epoch=self.epoch), now_ns)
 
-    # What clients ask.
+    # Client requests.
 
     def submit_write(
         self, now_ns: int, request_id: RequestId, body: Command, deadline_ns: int
     ) -> None:
         """Append a write. A compare-and-set is decided here, since one node orders all writes.
 
-        A refusal shows the write that it is based on, so it waits until that is committed.
+        A conflict reveals the write that caused it, so the reply waits until that is committed.
         """
         replica = self.replica
         if len(self._unacknowledged) >= replica.settings.unacknowledged_records_max:
@@ -103,7 +102,7 @@ class Primary:
     def _answer(
         self, request_id: RequestId, based_on: Index, answer: Keys | Conflict, deadline_ns: int
     ) -> None:
-        """Answer once the record at ``based_on`` is committed: until then it may vanish."""
+        """Reply once the record at ``based_on`` is committed: until then it may be lost."""
         if based_on <= self.replica.commit_index:
             self._reply(request_id, answer)
             return
@@ -111,20 +110,21 @@ class Primary:
         self._answer_deadlines.add(deadline_ns, request_id)
 
     def _reply(self, request_id: RequestId, answer: Keys | Conflict) -> None:
-        found = answer if isinstance(answer, Conflict) else self.replica.read(answer)
-        self.replica.reply(request_id, found)
+        result = answer if isinstance(answer, Conflict) else self.replica.read(answer)
+        self.replica.reply(request_id, result)
 
-    # Time.
+    # Lease and timers.
 
     def holds_lease(self, now_ns: int) -> bool:
         """Return whether a majority cannot have voted for another primary yet.
 
-        Each of them answered a message that was sent less than ``lease`` ago, and does not vote
-        within ``detection_timeout`` of its arrival. That began later and lasts longer.
+        Each node of a majority answered a message that was sent less than ``lease`` ago, and does
+        not vote within ``detection_timeout`` of its arrival. That period starts later than the
+        lease and lasts longer.
         """
         if not self.replica.settings.fencing:
             return True
-        # The result is kept until the moment when it can first change.
+        # The result is cached until the earliest time at which it can change.
         if now_ns >= self._lease_until_ns:
             self._lease_until_ns = max(self._lease_until_ns, self._confirmed_until_ns(now_ns))
         return now_ns < self._lease_until_ns
@@ -141,8 +141,8 @@ class Primary:
         return True
 
     def _confirmed_until_ns(self, now_ns: int) -> int:
-        """Return how long the answers so far make a lease last."""
-        confirmed = [each.confirmed_ns for each in self.standbys.values()]
+        """Return when the lease expires, given the responses so far."""
+        confirmed = [standby.confirmed_ns for standby in self.standbys.values()]
         contact_ns = reached_by([now_ns, *confirmed], majority(len(self.replica.members)))
         return contact_ns + self.replica.settings.lease_ns
 
@@ -154,7 +154,7 @@ class Primary:
             self._heartbeat_due_ns = now_ns + replica.settings.heartbeat_ns
         for standby in self.standbys.values():
             self._replicate(standby, now_ns, heartbeat)
-        # Without standbys to wait for, this very write is what commits.
+        # Without standbys to wait for, this disk write itself commits the records.
         last_index = replica.log.last_index
         replica.persist_log(last_index if self._needed() == 0 else replica.commit_index)
         if heartbeat:
@@ -165,16 +165,16 @@ class Primary:
         """Answer the requests whose deadline has passed. A write may still succeed."""
         for index in self._write_deadlines.due(now_ns):
             request_id, _ = self._writes.pop(index)
-            got = sum(each.match_index >= index for each in self.standbys.values())
-            self.replica.reply(request_id, QuorumTimeout(1 + got, 1 + self._needed()))
+            acks = sum(peer.match_index >= index for peer in self.standbys.values())
+            self.replica.reply(request_id, QuorumTimeout(1 + acks, 1 + self._needed()))
         for request_id in self._answer_deadlines.due(now_ns):
             index, answer = self._answers.pop(request_id)
             if isinstance(answer, Conflict):
-                late = Overloaded("another write of the key still waits for standbys")
-                self.replica.reply(request_id, late)
+                error = Overloaded("another write of the key still waits for standbys")
+                self.replica.reply(request_id, error)
                 continue
-            got = sum(each.match_index >= index for each in self.standbys.values())
-            self.replica.reply(request_id, QuorumTimeout(1 + got, 1 + self._lossless_standbys))
+            acks = sum(peer.match_index >= index for peer in self.standbys.values())
+            self.replica.reply(request_id, QuorumTimeout(1 + acks, 1 + self._lossless_standbys))
         after_ns = self.replica.settings.async_after_ns
         if after_ns is not None and not self.alone and self._unacknowledged:
             waited_ns = now_ns - self._unacknowledged[0][1]
@@ -186,9 +186,9 @@ class Primary:
         """Return when this primary next has something to do."""
         due = [self._heartbeat_due_ns]
         due += [
-            each
-            for each in (self._write_deadlines.next_ns(), self._answer_deadlines.next_ns())
-            if each is not None
+            deadline_ns
+            for deadline_ns in (self._write_deadlines.next_ns(), self._answer_deadlines.next_ns())
+            if deadline_ns is not None
         ]
         settings = self.replica.settings
         if not self.confirmed and self._asks_nobody:
@@ -199,14 +199,14 @@ class Primary:
             due.append(self._unacknowledged[0][1] + settings.async_after_ns)
         return min(due)
 
-    # Answers of standbys.
+    # Responses from standbys.
 
     def answered(self, now_ns: int, sender: NodeId, result: primary_backup_pb2.Replicated) -> None:
-        """Take an answer to records of this epoch."""
+        """Handle a standby's response to records of this epoch."""
         standby = self.standbys[sender]
         if standby.transfer is not None:
-            # A copy goes on to its end. That the standby has our oldest record too does not show
-            # that it can follow: its checkpoint may hold others after it.
+            # A resync always runs to completion. Even a standby that matches our oldest record may
+            # be unable to follow: its checkpoint may contain conflicting records after it.
             standby.heard(now_ns, result.sent_ns)
         elif result.resync:
             standby.heard(now_ns, result.sent_ns)
@@ -220,7 +220,7 @@ class Primary:
     def resync_taken(
         self, now_ns: int, sender: NodeId, taken: primary_backup_pb2.ResyncTaken
     ) -> None:
-        """Take the answer to a chunk of a transfer."""
+        """Handle the acknowledgement of a resync chunk."""
         standby = self.standbys[sender]
         standby.heard_ns = now_ns
         transfer = standby.transfer
@@ -235,14 +235,14 @@ class Primary:
             self._acknowledge()
 
     def resync_lost(self, now_ns: int, sender: NodeId, lost: primary_backup_pb2.ResyncLost) -> None:
-        """Begin a transfer anew: the standby has restarted since it began."""
+        """Restart a transfer: the standby has restarted since it began."""
         standby = self.standbys[sender]
         standby.heard_ns = now_ns
         if standby.transfer is not None and standby.transfer.number == lost.transfer:
             self._begin_transfer(standby)
 
     def step_down(self, successor: NodeId, epoch: int) -> None:
-        """Answer all waiting requests. Records that no effect has mentioned did not happen."""
+        """Fail all pending requests. Records that were neither sent nor stored are discarded."""
         replica = self.replica
         replica.counters.demotions += 1
         handed_index = replica.log.handed_index
@@ -266,19 +266,19 @@ class Primary:
 
     def _note(self, index: Index, record: primary_backup_pb2.LogRecord, now_ns: int) -> None:
         """Note a record that is not acknowledged yet."""
-        self._unacknowledged.append((index, now_ns, [each.key for each in record.changes]))
-        for each in record.changes:
-            self._newest[each.key] = (index, each.version)
+        self._unacknowledged.append((index, now_ns, [change.key for change in record.changes]))
+        for change in record.changes:
+            self._newest[change.key] = (index, change.version)
 
     def _replicate(self, standby: Standby, now_ns: int, heartbeat: bool) -> None:
         replica = self.replica
         log, settings = replica.log, replica.settings
         if heartbeat and standby.transfer is not None:
             standby.retry(now_ns, settings.lease_ns)
-        lacks_more = standby.next_index <= log.start_index  # than the log still has
-        # While a standby is away, a copy for it would only grow old.
-        answers = now_ns - standby.heard_ns < settings.lease_ns
-        if standby.transfer is None and lacks_more and answers:
+        needs_resync = standby.next_index <= log.start_index  # needs records that were trimmed
+        # A snapshot for an unresponsive standby would be outdated by the time it returns.
+        responsive = now_ns - standby.heard_ns < settings.lease_ns
+        if standby.transfer is None and needs_resync and responsive:
             self._begin_transfer(standby)
         message = replica.message()
         append = message.replicate
@@ -289,7 +289,7 @@ class Primary:
             part = replica.message()
             part.resync_chunk.CopyFrom(standby.transfer.chunk)
             replica.send(standby.node, part)
-        if standby.transfer is not None or lacks_more:
+        if standby.transfer is not None or needs_resync:
             append.prev_index = log.start_index  # only a heartbeat, which may not match
         else:
             append.prev_index = standby.next_index - 1
@@ -322,13 +322,13 @@ class Primary:
         own = self.replica.log.handed_index
         if standbys == 0:
             return own
-        matches = [each.match_index for each in self.standbys.values()]
+        matches = [standby.match_index for standby in self.standbys.values()]
         return min(own, reached_by(matches, standbys))
 
     def _acknowledged_index(self) -> Index:
         if self.replica.settings.mode is not Mode.SYNC:
             return self._held_by(self._needed())
-        required = [each.match_index for each in self.standbys.values() if each.required]
+        required = [peer.match_index for peer in self.standbys.values() if peer.required]
         return min([self._held_by(self._lossless_standbys), *required])
 
     def _acknowledge(self) -> None:
@@ -348,8 +348,8 @@ class Primary:
                     del self._newest[key]
             waiting = self._writes.pop(index, None)
             if waiting is not None:
-                done = Outcome(self.epoch, index)
-                replica.reply(waiting[0], write_response(waiting[1], done, replica.node))
+                outcome = Outcome(self.epoch, index)
+                replica.reply(waiting[0], write_response(waiting[1], outcome, replica.node))
 
     def _review(self, now_ns: int) -> None:
         """Check which standbys lag, which are no longer waited for, and which are back."""
@@ -367,7 +367,7 @@ class Primary:
         if after_ns is None or self.replica.settings.mode is not Mode.SYNC:
             return
         silence_ns = now_ns - standby.heard_ns
-        waited_for = sum(each.required for each in self.standbys.values())
+        waited_for = sum(peer.required for peer in self.standbys.values())
         if standby.required and silence_ns >= after_ns and waited_for > self._lossless_standbys:
             standby.required = False
             self._tell_needed(f"{standby.node} was silent for {silence_ns // 10**6} ms")
@@ -382,5 +382,5 @@ class Primary:
     def _tell_needed(self, reason: str) -> None:
         needed = self._needed()
         if self.replica.settings.mode is Mode.SYNC:
-            needed = sum(each.required for each in self.standbys.values())
+            needed = sum(standby.required for standby in self.standbys.values())
         self.replica.observe(event_pb2.AcknowledgementChanged(standbys=needed, reason=reason))

@@ -1,4 +1,4 @@
-"""How far one standby is, as the primary knows, and the copy of all keys that it may need."""
+"""The primary's view of one standby's progress, and the full resync that it may need."""
 
 from collections import deque
 from collections.abc import Iterator
@@ -11,7 +11,7 @@ from replication.v1 import event_pb2
 
 
 class Transfer:
-    """A copy of all keys on its way to a standby, one chunk at a time."""
+    """A full resync: a snapshot of all keys, sent to a standby one chunk at a time."""
 
     def __init__(self, replica: Replica, number: int) -> None:
         self.number = number
@@ -34,18 +34,18 @@ def _chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.Resy
     index, log = replica.database.applied_index, replica.log
     history, last_index = log.history(), log.last_index
     keys = list(replica.database.items())
-    number = place = 0
+    number = position = 0
     while True:
         chunk = primary_backup_pb2.ResyncChunk(transfer=transfer, number=number, index=index)
         size = 0
-        while place < len(keys) and size < replica.settings.replicate_bytes_max:
-            key, version = keys[place]
+        while position < len(keys) and size < replica.settings.replicate_bytes_max:
+            key, version = keys[position]
             stored = primary_backup_pb2.StoredKey(key=key, version=version)
             data = stored.SerializeToString()
             chunk.keys.append(data)
             size += len(data)
-            place += 1
-        chunk.last = place == len(keys)
+            position += 1
+        chunk.last = position == len(keys)
         if chunk.last:
             chunk.history.extend(history)
             chunk.last_index = last_index
@@ -53,31 +53,31 @@ def _chunks(replica: Replica, transfer: int) -> Iterator[primary_backup_pb2.Resy
         number += 1
 
 
-UNANSWERED_MAX = 16  # messages with records on their way to a standby
+UNANSWERED_MAX = 16  # maximum in-flight messages with records per standby
 
 
 class Standby:
-    """What the primary knows of one standby. ``match_index < next_index`` always holds.
+    """The replication progress of one standby. ``match_index < next_index`` always holds.
 
-    Records are streamed: no message waits for the answer to the one before, or a standby that is
-    far away would have each write one round trip later. Past ``UNANSWERED_MAX`` the next message
-    takes everything that came in meanwhile. A heartbeat finds lost records: a standby without them
-    refuses, and they are sent again.
+    Records are pipelined: no message waits for the response to the previous one, or a distant
+    standby would get each write one round trip later. Once ``UNANSWERED_MAX`` messages are in
+    flight, new records are batched into the next message. Heartbeats detect lost records: a standby
+    that lacks them rejects the heartbeat, and they are resent.
 
-    ``match_index`` falls only if a standby has lost its disk.
+    ``match_index`` decreases only if a standby has lost its disk.
     """
 
     def __init__(self, node: NodeId, next_index: Index, now_ns: int, lease_ns: int) -> None:
         self.node = node
         self.match_index: Index = 0
         self.next_index = next_index
-        self.heard_ns = now_ns  # its last answer
+        self.heard_ns = now_ns  # time of its last response
         # When the newest message it has answered was sent. The start value gives no lease.
         self.confirmed_ns = now_ns - lease_ns
         self.current_ns = now_ns  # when it last had the whole log
         self.required = True  # sync: writes wait for it
-        self.unanswered: deque[Index] = deque()  # the last record of each message on its way
-        self.outstanding_ns: int | None = None  # since when a chunk is on its way
+        self.unanswered: deque[Index] = deque()  # last index of each in-flight message
+        self.outstanding_ns: int | None = None  # when the in-flight chunk was sent
         self._resent_ns = now_ns  # when records were last sent again
         self.transfer: Transfer | None = None
         self._current_at: tuple[int, Index] | None = None  # (sent at, last index then)
@@ -92,9 +92,9 @@ class Standby:
             self._current_at = (now_ns, last_index)
 
     def answered(self, now_ns: int, result: primary_backup_pb2.Replicated, hint: Index) -> bool:
-        """Take an answer; return whether the standby has more of the log than was known.
+        """Handle a response; return whether ``match_index`` advanced.
 
-        After a refusal the logs can match up to ``hint`` at best.
+        After a rejection the logs can match up to ``hint`` at most.
         """
         self.heard(now_ns, result.sent_ns)
         if result.success:
@@ -111,8 +111,8 @@ class Standby:
         if hint < self.match_index and result.sent_ns > self.matched_ns:
             # It had more when older messages arrived, so it has lost its disk.
             self.match_index = 0
-        known = result.sent_ns < self._resent_ns  # refused like the one before it
-        if not known and (self.unanswered or result.prev_index == self.next_index - 1):
+        outdated = result.sent_ns < self._resent_ns  # predates the last retransmission
+        if not outdated and (self.unanswered or result.prev_index == self.next_index - 1):
             self.unanswered.clear()
             self._resent_ns = now_ns
             self.next_index = max(min(result.prev_index, hint + 1), self.match_index + 1)
@@ -129,11 +129,11 @@ class Standby:
             self.outstanding_ns = None
 
     def lag_ns(self, now_ns: int, last_index: Index) -> int:
-        """Return for how long it has lacked a part of the log."""
+        """Return the replication lag: the time since the standby last had the whole log."""
         return 0 if self.match_index >= last_index else now_ns - self.current_ns
 
     def tell_state(self, replica: Replica, now_ns: int) -> None:
-        """Observe the state of replication if it changed."""
+        """Emit an event if the replication state has changed."""
         last_index = replica.log.last_index
         lag_ns = self.lag_ns(now_ns, last_index)
         if self.match_index >= last_index:

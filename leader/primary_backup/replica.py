@@ -1,4 +1,4 @@
-"""What a node has in every role: its durable state, log and database, and its outbox."""
+"""The state that all roles of a node share: durable state, log, database and outbox."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -34,12 +34,12 @@ STATE = b"state"
 CHECKPOINT = b"checkpoint"
 COMMIT_INDEX = b"commit_index"
 
-TRIM_SHARE = 4  # the log is trimmed once it is a quarter too long
+TRIM_SHARE = 4  # the log is trimmed once it exceeds its limit by a quarter
 
 
 @dataclass(slots=True)
 class Counters:
-    """What a node has done since it started."""
+    """Event counts since the node started."""
 
     failovers: int = 0  # begun by this node's monitor
     promotions: int = 0
@@ -123,10 +123,10 @@ class Replica:
         return self.log.append(epoch, data)
 
     def persist_log(self, commit_index: Index) -> None:
-        """Write to disk what it lacks of the log, and trim the log if it is long.
+        """Persist the new log records, and trim the log if it is too long.
 
-        A new ``commit_index`` goes along. Losing it only slows down a restart, so it never causes a
-        write of its own.
+        A new ``commit_index`` is saved with them. Losing it only slows down a restart, so it never
+        causes a write of its own.
         """
         writes = self.log.take_writes()
         if not writes:
@@ -146,8 +146,8 @@ class Replica:
         newest: dict[str, bytes] = {}
         for index in range(log.start_index + 1, until + 1):
             record = primary_backup_pb2.LogRecord.FromString(log.data_at(index))
-            for each in record.changes:
-                newest[each.key] = each.version.SerializeToString()
+            for change in record.changes:
+                newest[change.key] = change.version.SerializeToString()
         self.database.forget(until - log.start_index)
         writes: list[Write] = [Put(KEYS_SPACE, key.encode(), data) for key, data in newest.items()]
         writes.append(log.trim(until))
@@ -161,8 +161,8 @@ class Replica:
             "nothing is committed that is not on its way to disk"
         )
         self.commit_index = index
-        for each in range(self.database.applied_index + 1, index + 1):
-            self.database.apply(each, self.log.data_at(each))
+        for record_index in range(self.database.applied_index + 1, index + 1):
+            self.database.apply(record_index, self.log.data_at(record_index))
 
     def rewind(self, from_index: Index) -> None:
         """Drop the records from ``from_index`` on, which conflict with the primary's."""
@@ -183,18 +183,18 @@ class Replica:
         in it.
         """
         dropped = [
-            each
-            for each in range(self.log.start_index + 1, self.log.last_index + 1)
-            if not primary.matches(each, self.log.epoch_at(each))
+            i
+            for i in range(self.log.start_index + 1, self.log.last_index + 1)
+            if not primary.matches(i, self.log.epoch_at(i))
         ]
-        self._tell_dropped(dropped, [each for each in dropped if each <= self.commit_index])
+        self._tell_dropped(dropped, [i for i in dropped if i <= self.commit_index])
         self.log.begin_at(index, primary.history())
-        self.database.replace(index, ((each.key, each.version) for each in keys))
+        self.database.replace(index, ((item.key, item.version) for item in keys))
         self.commit_index = self._saved_commit_index = index
         checkpoint = primary_backup_pb2.Checkpoint(index=index, history=self.log.history(index))
         writes: list[Write] = [Erase(SPACE, b"", None), Erase(KEYS_SPACE, b"", None)]
         writes += [
-            Put(KEYS_SPACE, each.key.encode(), each.version.SerializeToString()) for each in keys
+            Put(KEYS_SPACE, item.key.encode(), item.version.SerializeToString()) for item in keys
         ]
         writes.append(Put(META, CHECKPOINT, checkpoint.SerializeToString()))
         writes.append(Put(META, COMMIT_INDEX, index.to_bytes(8, "big")))
@@ -202,7 +202,7 @@ class Replica:
 
     def _tell_dropped(self, dropped: Iterable[Index], acknowledged: Iterable[Index]) -> None:
         event = event_pb2.LogTruncated()
-        # With lossless settings there are none unless a disk was lost; the invariants check that.
+        # Empty with lossless settings unless a disk was lost; the invariants check that.
         lost = set(acknowledged)
         for index in dropped:
             event.entries += 1
@@ -241,7 +241,7 @@ class Replica:
         self.effects.append(Reply(request_id, result))
 
     def observe(self, happened: Message) -> None:
-        """Queue what has happened for the history."""
+        """Queue an event for the history."""
         self.effects.append(Observe(event_of(happened)))
 
     def take_effects(self) -> list[Effect]:

@@ -1,4 +1,4 @@
-"""The settings of a primary-backup cluster, and what a cluster promises with them."""
+"""The settings of a primary-backup cluster, and its guarantees under them."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -40,17 +40,17 @@ class Mode(StrEnum):
 
 
 class FailoverMode(StrEnum):
-    """Who replaces a primary that is gone."""
+    """How a failed primary is replaced."""
 
-    AUTOMATIC = "automatic"  # the monitors
-    MANUAL = "manual"  # an operator, or nobody: the same node goes on when it is back
+    AUTOMATIC = "automatic"  # by the monitors
+    MANUAL = "manual"  # by an operator; otherwise the same node resumes when it is back
 
 
 class DefaultRead(StrEnum):
     """Which node answers a read that does not ask for a level."""
 
     PRIMARY = "primary"
-    LOCAL = "local"  # the asked node
+    LOCAL = "local"  # the node that receives the read
 
 
 @dataclass(frozen=True, slots=True)
@@ -65,8 +65,8 @@ class PrimaryBackupSettings:
 
     ``lease`` has to end before the monitors may act, on clocks whose rates differ by up to a tenth.
 
-    ``priority`` says who is the first primary, and whom a failover takes of equally advanced nodes.
-    Nobody takes over from a primary that serves.
+    ``priority`` selects the first primary, and breaks ties between equally advanced nodes in a
+    failover. A preferred node never preempts a serving primary.
 
     ``promotion_delay`` is the time that a promoted standby needs before clients can use it: it has
     to replay its log, and clients have to find its address.
@@ -107,7 +107,7 @@ class PrimaryBackupSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together, with both values."""
+        """Yield a message for each invalid or inconsistent setting, with the values involved."""
         for name in (
             "heartbeat_ns",
             "log_records_max",
@@ -143,7 +143,7 @@ class PrimaryBackupSettings:
 
     def rank(self, node: str) -> int:
         """Return how many nodes ``priority`` puts before ``node``."""
-        names = [each.strip() for each in self.priority.split(",") if each.strip()]
+        names = [name.strip() for name in self.priority.split(",") if name.strip()]
         return names.index(node) if node in names else len(names)
 
     def standbys_needed(self, members: int) -> int:
@@ -158,7 +158,7 @@ class PrimaryBackupSettings:
         return lossless_standbys(members)
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings to show in column headings."""
         phrases = [self.mode.value]
         if self.mode is Mode.SEMI_SYNC:
             phrases = [f"semi-sync ({self.standbys_needed(members)} of {members - 1})"]

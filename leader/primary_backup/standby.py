@@ -1,6 +1,6 @@
-"""The standby: takes the primary's records, rewinds its own that differ, or copies all keys.
+"""The standby: appends the primary's records, rewinds conflicting ones, or does a full resync.
 
-Answers are listed after the write that they confirm: success means stored.
+A response is queued after the disk write that it confirms, so success means durable.
 """
 
 from dataclasses import dataclass, field
@@ -13,7 +13,7 @@ from replication.protocol import NodeId
 
 
 def follow(replica: Replica, primary: NodeId, message: primary_backup_pb2.Replicate) -> None:
-    """Take the primary's records, and answer."""
+    """Append the primary's records, and respond."""
     answer = replica.message()
     result = answer.replicated
     result.sent_ns = message.sent_ns
@@ -36,7 +36,7 @@ def follow(replica: Replica, primary: NodeId, message: primary_backup_pb2.Replic
 
 
 def _parts_below_checkpoint(replica: Replica, message: primary_backup_pb2.Replicate) -> bool:
-    """Return whether the logs part before the checkpoint, where nothing can be undone."""
+    """Return whether the logs diverge before the checkpoint, where rewinding is impossible."""
     log, index = replica.log, message.prev_index
     for data in message.records:
         index += 1
@@ -50,7 +50,7 @@ def _parts_below_checkpoint(replica: Replica, message: primary_backup_pb2.Replic
 def _append(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
     """Append the missing records and return the index of the message's last one.
 
-    Only a conflict rewinds: a late copy of a short message must not drop what a longer one brought.
+    Only a conflict rewinds: a delayed short message must not drop records from a longer one.
     """
     log = replica.log
     index = message.prev_index
@@ -69,25 +69,25 @@ def _append(replica: Replica, message: primary_backup_pb2.Replicate) -> Index:
 
 @dataclass(slots=True)
 class Incoming:
-    """The newest copy of the primary's keys that has begun to arrive in this life.
+    """The newest full resync that this node has begun to receive since it started.
 
-    Nothing changes before the last chunk.
+    The node's state does not change before the last chunk.
     """
 
-    copy: tuple[Epoch, int] = (0, 0)  # the epoch, and the number of the copy in it
+    copy: tuple[Epoch, int] = (0, 0)  # the epoch, and the number of the transfer in it
     keys: list[primary_backup_pb2.StoredKey] = field(default_factory=list)
     next_number: int = 0
 
     def take(
         self, replica: Replica, primary: NodeId, chunk: primary_backup_pb2.ResyncChunk
     ) -> None:
-        """Take a chunk, and answer. With the last one this node becomes a copy of the primary.
+        """Accept a chunk and respond. The last chunk replaces this node's state.
 
-        A chunk that is here already is answered again: its answer may have been lost.
+        A duplicate chunk is acknowledged again, because the first response may have been lost.
         """
         copy = (replica.state.config_epoch, chunk.transfer)
         if copy < self.copy:
-            return  # a late part of an older copy
+            return  # a delayed chunk of an older transfer
         if copy > self.copy and chunk.number == 0:
             self.copy, self.keys, self.next_number = copy, [], 0
         answer = replica.message()
@@ -107,7 +107,7 @@ class Incoming:
             return
         history = Log()
         history.begin_at(chunk.last_index, chunk.history)
-        # Otherwise records have arrived instead.
+        # Skip the resync if the log has caught up in the meantime.
         if not replica.log.matches(chunk.index, history.epoch_at(chunk.index)):
             replica.counters.resyncs += 1
             replica.replace(chunk.index, history, self.keys)

@@ -1,4 +1,4 @@
-"""What clients ask of a replica, and what its errors mean."""
+"""Client requests to Maelstrom replicas, and the mapping of their error codes to exceptions."""
 
 import asyncio
 from collections.abc import Callable, Mapping
@@ -18,7 +18,7 @@ from replication.errors import (
 from replication.programs.process import Message
 from replication.protocol import NodeId
 
-# What doc/protocol.md calls its errors.
+# Error names by code, from Maelstrom's doc/protocol.md.
 NAMES = {
     0: "timeout",
     1: "node-not-found",
@@ -35,18 +35,18 @@ NAMES = {
 CLIENT = "c0"  # "Nodes c1, c2, c3, etc. are Maelstrom's internal clients" (doc/protocol.md)
 NO_SUCH_KEY, OTHER_VALUE = 20, 22
 UNAVAILABLE = 11
-# The codes that doc/protocol.md calls definite, besides these three. "Custom error codes are always
-# indefinite", and so is whatever else there is.
+# The remaining codes that doc/protocol.md defines as definite. All others are indefinite, including
+# custom ones ("Custom error codes are always indefinite").
 NOT_OFFERED = (1, 10, 12)
 ABORTED = (14, 21, 30)
 
 
 class Refused(Conflict):
-    """A replica has answered with an error that depends on what a key holds."""
+    """A replica rejected a request because the key is missing or has a different value."""
 
 
 class Asking:
-    """All clients of all replicas. A request waits for its answer until its caller gives up."""
+    """Sends the requests of all clients and matches replies to them. The caller sets timeouts."""
 
     def __init__(
         self,
@@ -55,9 +55,9 @@ class Asking:
         *,
         has_leader: bool,
     ) -> None:
-        """``tell`` writes a line to a replica, ``names`` are what they call each other.
+        """``tell`` writes a line to a replica; ``names`` maps nodes to their Maelstrom ids.
 
-        With a leader, whoever refuses may not lead.
+        With ``has_leader``, the error temporarily-unavailable is treated as NotLeader.
         """
         self.names = names
         self._tell = tell
@@ -66,37 +66,37 @@ class Asking:
         self._waiting: dict[int, asyncio.Future[Mapping[str, Any]]] = {}  # by msg_id
 
     async def ask(self, node: NodeId, kind: str, **fields: object) -> Mapping[str, Any]:
-        """Return the body of the answer; raise Refused, or an OperationError."""
-        number = next(self._numbers)
+        """Send a request and return the body of the reply; raise Refused or an OperationError."""
+        msg_id = next(self._numbers)
         answer: asyncio.Future[Mapping[str, Any]] = asyncio.get_running_loop().create_future()
-        self._waiting[number] = answer
-        body = {"type": kind, "msg_id": number, **fields}
+        self._waiting[msg_id] = answer
+        body = {"type": kind, "msg_id": msg_id, **fields}
         try:
             self._tell(
                 node, msgspec.json.encode({"src": CLIENT, "dest": self.names[node], "body": body})
             )
-            found = await answer
+            reply = await answer
         finally:
-            del self._waiting[number]
-        if found.get("type") == "error":
-            raise self._error(found)
-        if found.get("type") != f"{kind}_ok":
-            raise Indefinite("MALFORMED", f"{node} answered {kind} with {found.get('type')!r}")
-        return found
+            del self._waiting[msg_id]
+        if reply.get("type") == "error":
+            raise self._error(reply)
+        if reply.get("type") != f"{kind}_ok":
+            raise Indefinite("MALFORMED", f"{node} answered {kind} with {reply.get('type')!r}")
+        return reply
 
     def answered(self, message: Message) -> None:
-        """Take an answer. It may come twice, or after its caller has given up."""
+        """Complete the request that a reply belongs to. Duplicate and late replies are ignored."""
         try:
             body = msgspec.json.decode(message.body, type=dict[str, Any])
         except msgspec.MsgspecError:
             return
-        number = body.get("in_reply_to")
-        answer = self._waiting.get(number) if isinstance(number, int) else None
+        msg_id = body.get("in_reply_to")
+        answer = self._waiting.get(msg_id) if isinstance(msg_id, int) else None
         if answer is not None and not answer.done():
             answer.set_result(body)
 
     def _error(self, body: Mapping[str, Any]) -> Exception:
-        """Return what an error means (doc/protocol.md, "Errors")."""
+        """Return the exception for an error reply (doc/protocol.md, "Errors")."""
         code = body.get("code")
         name = NAMES.get(code) if isinstance(code, int) else None
         text = str(body.get("text") or f"error {code}" + (f", {name}" if name else ""))

@@ -16,7 +16,7 @@ FIRST_LINE_MAX = 256
 
 @dataclass(frozen=True, slots=True)
 class NodeSettings:
-    """What a program may expect of its surroundings."""
+    """Settings of a program backend."""
 
     first: int = setting(1, "the number of n1 for the program; 0: as with Maelstrom's --node-count")
 
@@ -26,18 +26,18 @@ class NodeSettings:
 
 
 def program(name: str) -> Backend:
-    """Return the backend for "leader:PATH" or "leaderless:PATH"; without a side it leads.
+    """Return the backend for "leader:PATH" or "leaderless:PATH"; the default side is leader.
 
-    Raises ConfigError when nothing can be started there.
+    Raises ConfigError if the path is not a program that can be started.
     """
-    side, _, place = name.partition(":")
+    side, _, location = name.partition(":")
     if side not in [*Family]:
-        side, place = Family.LEADER, name
-    if not place:
+        side, location = Family.LEADER, name
+    if not location:
         raise ConfigError(["expected the path of a program, such as node:./my-node"])
-    path = Path(place).expanduser()
+    path = Path(location).expanduser()
     if problem := _problem(path):
-        raise ConfigError([f"{place}: {problem}"])
+        raise ConfigError([f"{location}: {problem}"])
     family = Family(side)
     return Backend(
         name="node",
@@ -55,7 +55,7 @@ def program(name: str) -> Backend:
             converges=True,
             counters_and_sets=True,
             has_leader=family is Family.LEADER,
-            forwards=True,  # or says that it is not available (doc/protocol.md, "Errors", 11)
+            forwards=True,  # or replies temporarily-unavailable (doc/protocol.md, "Errors", 11)
         ),
         system=Programs,
         program=str(path.resolve()),
@@ -72,12 +72,12 @@ def _problem(path: Path) -> str:
     if not os.access(path, os.X_OK):
         return f"it is not executable, expected: chmod +x {path}"
     with path.open("rb") as file:
-        begins = file.read(FIRST_LINE_MAX)
-    if begins.startswith(ELF):
+        head = file.read(FIRST_LINE_MAX)
+    if head.startswith(ELF):
         return ""
-    if not begins.startswith(SCRIPT):
+    if not head.startswith(SCRIPT):
         return "its first line has to say what runs it, such as #!/usr/bin/env python3"
-    line, _, _ = begins.partition(b"\n")
+    line, _, _ = head.partition(b"\n")
     if line.endswith(b"\r"):
         return "its first line ends as on Windows (CR LF), expected LF alone"
     interpreter = line.removeprefix(SCRIPT).decode(errors="replace").split()

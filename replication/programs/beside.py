@@ -1,4 +1,4 @@
-"""Programs in real time, and beside them cores in virtual time: ``simulate`` with a program."""
+"""``simulate`` with a program: programs run in real time, other backends in virtual time."""
 
 import asyncio
 import signal
@@ -19,7 +19,7 @@ from replication.system import OwnSystem
 
 
 def take_part(plan: Plan, families: Sequence[Family]) -> bool:
-    """Return whether one of these sides is a program."""
+    """Return whether any of these sides is a program."""
     return any(_system(plan, family) is not None for family in families)
 
 
@@ -28,30 +28,40 @@ def _system(plan: Plan, family: Family) -> type[OwnSystem] | None:
 
 
 def refuse(plan: Plan, families: Sequence[Family]) -> None:
-    """Raise ConfigError unless each side is a program that can do this, or can be simulated."""
-    real = {each: made for each in families if (made := _system(plan, each)) is not None}
-    problems = [words for family, made in real.items() for words in made.refusals(plan, family)]
+    """Raise ConfigError unless each side can run the plan, as a program or in simulation."""
+    real = {
+        family: system_type
+        for family in families
+        if (system_type := _system(plan, family)) is not None
+    }
+    problems = [
+        problem
+        for family, system_type in real.items()
+        for problem in system_type.refusals(plan, family)
+    ]
     if problems:
-        raise ConfigError([f"{plan.name}: {each}" for each in problems])
-    virtual.refuse(plan, [each for each in families if each not in real])
+        raise ConfigError([f"{plan.name}: {problem}" for problem in problems])
+    virtual.refuse(plan, [family for family in families if family not in real])
 
 
 def execute_beside(
     plan: Plan, families: Sequence[Family], folder: Path, *, load_only: bool = False
 ) -> dict[Family, History]:
-    """Execute one side after the other with the same faults; a side that broke is the last one.
+    """Run the sides in sequence with the same faults; stop after a side fails or is interrupted.
 
-    Programs work in ``folder``, and leave their logs there.
+    Programs run in ``folder`` and leave their logs there.
     """
     histories: dict[Family, History] = {}
     resolved: Mapping[int, ResolvedFault] = {}
     for family in families:
-        made = _system(plan, family)
-        if made is None:
-            done = virtual.simulate(plan, family, None, resolved, closely=True, load_only=load_only)
-            history, resolved = done.history, done.resolved
+        system_type = _system(plan, family)
+        if system_type is None:
+            result = virtual.simulate(
+                plan, family, None, resolved, closely=True, load_only=load_only
+            )
+            history, resolved = result.history, result.resolved
         else:
-            side = uvloop.run(_in_real_time(plan, family, made, folder, resolved, load_only))
+            side = uvloop.run(_in_real_time(plan, family, system_type, folder, resolved, load_only))
             history, resolved = side.history, side.resolved
         histories[family] = history
         if history.interrupted or history.problems:

@@ -1,29 +1,29 @@
-"""Who leads, as far as messages tell. The protocol has no word for it."""
+"""Leader detection from message traffic, since Maelstrom's protocol does not report roles."""
 
 from collections import deque
 from collections.abc import Sequence
 
 from replication.protocol import NodeId
 
-ROUNDS = 8  # that are remembered: of one message to every other replica
+ROUNDS = 8  # size of the message window; a round is one message to every other replica
 
 
 class Leading:
-    """The leader is the only one that lately exchanged messages with all others.
+    """Infers the leader: the only replica that recently exchanged messages with all others.
 
-    It tells them all, and a majority hears it: so does a leader with its heartbeats, and nobody
-    else (Raft §5.2). Or every message is from it or to it. Where several do so, nobody leads, or it
-    is not known.
+    A replica qualifies if it sent to all others and reached a majority, as only a leader does with
+    its heartbeats (Raft §5.2), or if every delivered message is from or to it. If several qualify,
+    there is no leader or the leader is unknown.
     """
 
     def __init__(self, nodes: Sequence[NodeId]) -> None:
         self._nodes = nodes
         self._sent: deque[tuple[NodeId, NodeId, bool]] = deque(maxlen=ROUNDS * (len(nodes) - 1))
         self.leader: NodeId | None = None
-        self.changes = 0  # how often another one began to lead
+        self.changes = 0  # number of leader changes
 
     def sent(self, source: NodeId, destination: NodeId, *, arrives: bool) -> bool:
-        """Note a message between replicas; return whether somebody leads from now on."""
+        """Record a message between replicas; return whether it reveals a new leader."""
         self._sent.append((source, destination, arrives))
         for node in (source, destination):
             if node != self.leader and self._alone_seems_to_lead(node):
@@ -33,21 +33,21 @@ class Leading:
         return False
 
     def forget(self, node: NodeId) -> None:
-        """Note that a replica can't speak any more."""
-        left = [each for each in self._sent if node not in each[:2]]
+        """Drop the messages and any leadership of a replica that is down or paused."""
+        remaining = [message for message in self._sent if node not in message[:2]]
         self._sent.clear()
-        self._sent.extend(left)
+        self._sent.extend(remaining)
         if self.leader == node:
             self.leader = None
 
     def _alone_seems_to_lead(self, node: NodeId) -> bool:
-        others = (each for each in self._nodes if each != node)
+        others = (other for other in self._nodes if other != node)
         return self._seems_to_lead(node) and not any(map(self._seems_to_lead, others))
 
     def _seems_to_lead(self, node: NodeId) -> bool:
-        told = {to for source, to, _ in self._sent if source == node}
+        addressed = {to for source, to, _ in self._sent if source == node}
         reached = {to for source, to, arrives in self._sent if source == node and arrives}
-        if len(told) == len(self._nodes) - 1 and 2 * (len(reached) + 1) > len(self._nodes):
+        if len(addressed) == len(self._nodes) - 1 and 2 * (len(reached) + 1) > len(self._nodes):
             return True
-        ends = [{source, to} for source, to, arrives in self._sent if arrives]
-        return all(node in each for each in ends) and len(set().union(*ends)) == len(self._nodes)
+        pairs = [{source, to} for source, to, arrives in self._sent if arrives]
+        return all(node in pair for pair in pairs) and len(set().union(*pairs)) == len(self._nodes)

@@ -1,4 +1,4 @@
-"""One replica: a process that gets messages on its standard input and prints those it sends."""
+"""One replica: a process that reads messages from stdin and writes messages to stdout."""
 
 import asyncio
 import signal
@@ -13,47 +13,47 @@ from replication.protocol import NodeId
 from replication.system import Evidence, NodeFailed
 
 CHUNK_BYTES = 1 << 16
-SHOWN_MAX = 200  # characters of a line that is no message
-# Whatever becomes of this process, the kernel ends the program, and what it has started too.
+SHOWN_MAX = 200  # characters shown of an output line that is not a message
+# Makes the kernel kill the program and its children when this process exits for any reason.
 GUARD = ("setpriv", "--pdeathsig", "KILL", "unshare", "--user", "--map-root-user")
-# Each counts its own processes then. Java writes to a file in /tmp that bears its number, and says
-# on standard output that another one does: so the numbers begin elsewhere in each.
+# Each replica has its own PID namespace. Java writes to a file in /tmp named after its PID and
+# warns on stdout if another process uses that file, so each namespace starts at a different PID.
 NUMBERED = '{ echo "$0" > /proc/sys/kernel/ns_last_pid; } 2> /dev/null; "$@"; exit $?'
-NUMBERS = 1000  # for each replica
+NUMBERS = 1000  # PIDs per replica
 
 
 class Message(msgspec.Struct):
-    """What one replica or client says to another (doc/protocol.md, "Messages")."""
+    """A message between replicas or clients (doc/protocol.md, "Messages")."""
 
     src: str
     dest: str
     body: msgspec.Raw
 
 
-Take = Callable[[NodeId, Message, bytes], None]  # who sent it, and the line
+Take = Callable[[NodeId, Message, bytes], None]  # sender, parsed message, raw line
 
 
 class Program(DatabaseNode):
-    """A program that speaks. What it prints on its standard error is in its log."""
+    """A replica process that speaks Maelstrom's protocol. Its stderr goes to its log."""
 
     speaks = True
 
     def __init__(
         self, host: Host, number: int, take: Take, failed: Callable[[NodeFailed], None]
     ) -> None:
-        """``number`` is its place among the replicas; ``take`` gets each message that it sends."""
+        """``number`` is the replica's position; ``take`` is called with each message it sends."""
         super().__init__(host, signal.SIGKILL, failed)
         self._entrance = ("sh", "-c", NUMBERED, str(NUMBERS * number)) if namespaces() else ()
         self._take = take
         self._listening: asyncio.Task[None] | None = None
 
     async def start(self, commands: Sequence[Sequence[str]]) -> None:
-        """Start it; raise NodeFailed when it cannot be."""
+        """Start the program; raise NodeFailed if it cannot be started."""
         await super().start([(*self._entrance, *command) for command in commands])
         self._listening = asyncio.create_task(self._listen())
 
     def tell(self, line: bytes) -> None:
-        """Write a line to it. It is lost if nobody is there."""
+        """Write a line to the program's stdin. The line is dropped if it is not running."""
         if self.is_running:
             stdin = self._running[0].stdin
             assert stdin is not None, "it is a pipe"
@@ -61,12 +61,12 @@ class Program(DatabaseNode):
                 stdin.write(line + b"\n")
 
     async def terminate(self) -> Evidence:
-        """End it with SIGKILL. The protocol has no other end, and few programs know SIGTERM."""
+        """Kill it with SIGKILL: the protocol has no shutdown, and few programs handle SIGTERM."""
         return await self.kill()
 
     async def _end(self, number: signal.Signals, pids: Sequence[int]) -> None:
-        """Send a signal and return when nobody is left who could print."""
-        # First to who waits for the program: unshare would complain in its log that it was killed.
+        """Send a signal and wait until all processes have closed the program's stdout."""
+        # Signal the wrapper first, or unshare would log that its child was killed.
         await super()._end(number, [self._running[0].pid, *pids])
         if self._listening is not None:
             await self._listening
@@ -74,28 +74,28 @@ class Program(DatabaseNode):
     async def _listen(self) -> None:
         stdout = self._running[0].stdout
         assert stdout is not None, "it is a pipe"
-        begun = b""
+        partial_line = b""
         while chunk := await stdout.read(CHUNK_BYTES):
-            *lines, begun = (begun + chunk).split(b"\n")
+            *lines, partial_line = (partial_line + chunk).split(b"\n")
             for line in lines:
                 if line.strip() and not self._hear(line):
                     return
 
     def _hear(self, line: bytes) -> bool:
-        """Hand on a message; return False if it is none."""
+        """Parse a line and pass the message on; return False if the line is not a message."""
         try:
             message = msgspec.json.decode(line, type=Message)
         except msgspec.MsgspecError as error:
             # "Maelstrom nodes must not print anything that is not a message to STDOUT"
             # (doc/protocol.md)
-            shown = line.decode(errors="replace").strip()[:SHOWN_MAX]
-            words = f"{self.name} printed a line that is no message ({error}): {shown}"
-            self._failed(NodeFailed(self.name, f"{words}\n    Logs belong on standard error"))
+            excerpt = line.decode(errors="replace").strip()[:SHOWN_MAX]
+            problem = f"{self.name} printed a line that is no message ({error}): {excerpt}"
+            self._failed(NodeFailed(self.name, f"{problem}\n    Logs belong on standard error"))
             return False
         self._take(self.name, message, line)
         return True
 
 
 def guard() -> tuple[str, ...]:
-    """Return what stands before a program, so that nothing of it stays behind."""
+    """Return the command prefix that keeps a program's processes from outliving this one."""
     return GUARD if namespaces() else ()

@@ -1,4 +1,4 @@
-"""Programs as a ``replication.system.System``: we are their network and their clients."""
+"""Programs as a ``replication.system.System``; this process is their network and clients."""
 
 import asyncio
 from collections.abc import Iterable, Iterator, Sequence
@@ -39,19 +39,19 @@ from replication.v1 import control_pb2, event_pb2
 INIT_TIMEOUT_S = 10.0  # as long as Maelstrom waits (src/maelstrom/db.clj)
 PROBE_TIMEOUT_S = 1.0
 SERVING_TIMEOUT_S = 30.0
-PREPARE_TIMEOUT_S = 5.0  # at one replica
+PREPARE_TIMEOUT_S = 5.0  # per replica
 CONTENTS_TIMEOUT_S = 10.0
 POLL_S = 0.02
 NOT_OURS = "a program has the clock and the disk of this machine"
 REAL_TIME = "A program has real time: its seed repeats operations and faults, not the whole run."
-# What can befall them: their processes are ours to end and to stop, and so are their messages.
+# Fault kinds that programs support: this process controls their processes and their messages.
 TAKEN = [
     kind
     for kind in FaultKind
     if (kind.form.on_databases and kind is not FaultKind.DISK)
     or kind in (FaultKind.DUPLICATE, FaultKind.REORDER, FaultKind.BANDWIDTH)
 ]
-# Whom a program may know of Maelstrom, and why nobody is there.
+# Maelstrom destinations that don't exist here, each with the explanation for the error message.
 WHY_NOT = {
     **dict.fromkeys(
         ("lin-kv", "seq-kv", "lww-kv", "lin-tso"),  # doc/services.md
@@ -62,7 +62,7 @@ WHY_NOT = {
 
 
 class Programs:
-    """One process a replica, in ``folder``. Needs a running loop from the start."""
+    """One process per replica, in ``folder``. Must be created inside a running event loop."""
 
     simulated = False
 
@@ -80,31 +80,31 @@ class Programs:
         for number, node in enumerate(plan.nodes, 1):
             host = Host(node, node, node, folder / node, entrance=guard())
             self._nodes[node] = Program(host, number, self._take, self._on_end)
-        self._early: dict[NodeId, list[bytes]] = {}  # what waits for those that are starting
-        self._ready: set[NodeId] = set()  # have answered init, since they were started
+        self._early: dict[NodeId, list[bytes]] = {}  # messages buffered for starting replicas
+        self._ready: set[NodeId] = set()  # replicas that have answered init since their last start
         names = {node: f"n{number}" for number, node in enumerate(plan.nodes, settings.first)}
         self._called = {name: node for node, name in names.items()}
         self._asking = Asking(self._tell, names, has_leader=has_leader)
-        chance = stream(plan.seed, "wires", family.value)
-        self._wires = Wires(self.clock, chance, self._deliver)
+        rng = stream(plan.seed, "wires", family.value)
+        self._wires = Wires(self.clock, rng, self._deliver)
         self._leading = Leading(plan.nodes)
         self._events: list[NodeEvent] = []
-        speaks: type[Workload] = Broadcast if family in plan.updates_applied else LinKv
-        hosts = {node: each.host for node, each in self._nodes.items()}
-        self._workload = speaks(self._asking, hosts, plan.keys())
+        workload_type: type[Workload] = Broadcast if family in plan.updates_applied else LinKv
+        hosts = {node: program.host for node, program in self._nodes.items()}
+        self._workload = workload_type(self._asking, hosts, plan.keys())
         self._work = Work(self._workload, "", self.is_up, contexts=False)
-        self._clients = ClientLinks(self._work, self.clock, chance)
-        swaps = (plan.update_kinds.get(family), *plan.workload.asked)
-        self._compares = OperationKind.COMPARE_AND_SET in swaps
+        self._clients = ClientLinks(self._work, self.clock, rng)
+        operation_kinds = (plan.update_kinds.get(family), *plan.workload.asked)
+        self._compares = OperationKind.COMPARE_AND_SET in operation_kinds
         self._waiting = Waiting(tuple)
 
     @staticmethod
     def refusals(plan: Plan, family: Family) -> Iterator[str]:
-        """Yield what of a plan can't be done to programs."""
+        """Yield an error message for each part of the plan that programs don't support."""
         for fault in plan.faults:
             if family in fault.targets and fault.kind not in TAKEN:
-                taken = f"expected {', '.join(TAKEN[:-1])} or {TAKEN[-1]}"
-                yield f"fault[{fault.number}]: {fault.kind} can't be done to a program: {taken}"
+                expected = f"expected {', '.join(TAKEN[:-1])} or {TAKEN[-1]}"
+                yield f"fault[{fault.number}]: {fault.kind} can't be done to a program: {expected}"
         if family in plan.updates_applied and plan.workload.kind != "set":
             yield f'no program counts by itself, expected workload.update.{family} = "put"'
 
@@ -114,34 +114,34 @@ class Programs:
         self._nodes[node].tell(line)
 
     def _deliver(self, node: NodeId, line: bytes) -> None:
-        """Hand a replica's message to another, who knows nobody before it has answered init."""
+        """Deliver a message to a replica, or buffer it until the replica has answered init."""
         if node in self._ready:
             self._nodes[node].tell(line)
         elif node in self._early:
             self._early[node].append(line)
 
     def _take(self, node: NodeId, message: Message, line: bytes) -> None:
-        """Carry what a replica has sent."""
+        """Route a message that a replica has sent."""
         if message.dest == CLIENT:
             self._asking.answered(message)
         elif to := self._called.get(message.dest):
             arrives = self._wires.send(node, to, line) and self.is_up(to)
-            between = self._has_leader and node != to
-            if between and self._leading.sent(node, to, arrives=arrives):
+            tracks_leader = self._has_leader and node != to
+            if tracks_leader and self._leading.sent(node, to, arrives=arrives):
                 self._tell_leader()
         else:
-            why = WHY_NOT.get(message.dest, "there is no such node")
-            self._on_end(NodeFailed(node, f"{node} sent a message to {message.dest}: {why}"))
+            reason = WHY_NOT.get(message.dest, "there is no such node")
+            self._on_end(NodeFailed(node, f"{node} sent a message to {message.dest}: {reason}"))
 
     def _tell_leader(self) -> None:
-        """Note who leads from now on, and who follows."""
+        """Record a role change event for every node after a leader change."""
         for node in self._nodes:
             status = self._status(node)
             role = event_pb2.RoleChanged(role=status.role, term=status.term, leader=status.leader)
             name, fields = event_record(event_pb2.Event(role_changed=role))
             self._events.append(NodeEvent(self.clock.now_ns(), node, name, fields))
 
-    # Life.
+    # Lifecycle.
 
     async def start(self) -> None:
         """Start all replicas; raise NodeFailed when one does not answer."""
@@ -150,8 +150,8 @@ class Programs:
             await self._prepare()
 
     async def _prepare(self) -> None:
-        """Have written what the workload needs, by way of whoever can."""
-        refused = ""
+        """Write the workload's initial keys, trying the nodes in turn until one succeeds."""
+        last_error = ""
         try:
             async with asyncio.timeout(SERVING_TIMEOUT_S):
                 for node in cycle(self._nodes):
@@ -159,16 +159,16 @@ class Programs:
                         async with asyncio.timeout(PREPARE_TIMEOUT_S):
                             return await self._workload.prepare(node)
                     except TimeoutError:
-                        refused = f"{node} does not answer a write"
+                        last_error = f"{node} does not answer a write"
                     except OperationError as error:
-                        refused = f"{node} answers a write with: {error.message}"
+                        last_error = f"{node} answers a write with: {error.message}"
                     await asyncio.sleep(POLL_S)
         except TimeoutError:
-            words = f"no key could be written within {SERVING_TIMEOUT_S:g} s"
-            raise NodeFailed("", f"{words}: {refused}") from None
+            message = f"no key could be written within {SERVING_TIMEOUT_S:g} s"
+            raise NodeFailed("", f"{message}: {last_error}") from None
 
     async def _launch(self, name: NodeId) -> None:
-        """Start a program and tell it what it has to know (doc/protocol.md, "Initialization")."""
+        """Start a program and send its initial messages (doc/protocol.md, "Initialization")."""
         node = self._nodes[name]
         node.host.folder.mkdir(parents=True, exist_ok=True)
         self._early[name] = []
@@ -179,8 +179,8 @@ class Programs:
                 async with asyncio.timeout(INIT_TIMEOUT_S):
                     await self._asking.ask(name, kind, **fields)
             except TimeoutError:
-                words = f"{name} has not answered {kind} within {INIT_TIMEOUT_S:g} s"
-                raise NodeFailed(name, f"{words}{node.tail()}") from None
+                message = f"{name} has not answered {kind} within {INIT_TIMEOUT_S:g} s"
+                raise NodeFailed(name, f"{message}{node.tail()}") from None
             except OperationError as error:
                 raise NodeFailed(name, f"{name} refused {kind}: {error.message}") from None
         self._ready.add(name)
@@ -189,13 +189,13 @@ class Programs:
 
     async def missing(self, members: Sequence[NodeId]) -> str:
         """Return why clients can't be served; "" if one replica serves and the others answer."""
-        told = await asyncio.gather(*map(self._probe, members))
-        silent = next((words for words, answers in told if not answers), "")
-        refused = [words for words, _ in told if words]
-        return silent or (refused[0] if len(refused) == len(members) else "")
+        probes = await asyncio.gather(*map(self._probe, members))
+        unresponsive = next((problem for problem, responds in probes if not responds), "")
+        problems = [problem for problem, _ in probes if problem]
+        return unresponsive or (problems[0] if len(problems) == len(members) else "")
 
     async def _probe(self, node: NodeId) -> tuple[str, bool]:
-        """Return what is wrong with a replica, and whether it answers."""
+        """Return the replica's problem ("" if none) and whether it responds."""
         if not self.is_up(node):
             return f"{node} is down", False
         try:
@@ -208,9 +208,9 @@ class Programs:
         return "", True
 
     async def stop(self) -> None:
-        """End all programs. Their logs stay."""
+        """Stop all programs, keeping their logs."""
         await self._work.close()
-        await even_if_one_fails(each.release() for each in self._nodes.values())
+        await even_if_one_fails(node.release() for node in self._nodes.values())
         self.clock.close()
 
     def _on_end(self, failure: NodeFailed) -> None:
@@ -232,7 +232,7 @@ class Programs:
         return node in self._ready and not self._nodes[node].paused
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a program again. It has what it stored in its folder, and nothing else."""
+        """Restart a program. Only the state that it stored in its folder survives."""
         await self._launch(node)
         return Evidence(f"{node} has answered init as pid {self._nodes[node].pid}", True)
 
@@ -260,9 +260,11 @@ class Programs:
     # Links, clocks and disks.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        between = [each for each in rules if {each.source, each.destination} <= self._nodes.keys()]
-        self._wires.set_rules(between)
-        self._clients.set_rules(each for each in rules if each not in between)
+        node_rules = [
+            rule for rule in rules if {rule.source, rule.destination} <= self._nodes.keys()
+        ]
+        self._wires.set_rules(node_rules)
+        self._clients.set_rules(rule for rule in rules if rule not in node_rules)
         return ()
 
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
@@ -278,12 +280,12 @@ class Programs:
     def refused_write(self, node: NodeId) -> Evidence:
         return Evidence(NOT_OURS, False)
 
-    # Looking.
+    # Monitoring.
 
     async def statuses(
         self, nodes: Iterable[NodeId], timeout_s: float = 1.0
     ) -> dict[NodeId, control_pb2.NodeStatus]:
-        """Return who leads, as far as messages tell, of the replicas that are up."""
+        """Return the status of each replica that is up, with roles inferred from messages."""
         return {node: self._status(node) for node in nodes if self.is_up(node)}
 
     def _status(self, node: NodeId) -> control_pb2.NodeStatus:
@@ -300,7 +302,7 @@ class Programs:
         )
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        """Return what a replica answers for every key: nobody can look into it."""
+        """Return a replica's contents through ordinary reads; its state can't be inspected."""
         try:
             async with asyncio.timeout(CONTENTS_TIMEOUT_S):
                 return await self._workload.contents(node)
@@ -316,12 +318,12 @@ class Programs:
             events=self._events,
             links=self._wires.totals,
             link_bytes=dict(self._wires.bytes),
-            cpu_seconds={node: round(each.cpu_seconds, 3) for node, each in nodes},
+            cpu_seconds={node: round(program.cpu_seconds, 3) for node, program in nodes},
             machine=self._waiting.report(),
             conditions=REAL_TIME,
         )
 
-    # Work.
+    # Workload.
 
     def connect(self, client: str, sink: Sink) -> ClientLink:
         return self._clients.connect(client, sink)

@@ -13,19 +13,19 @@ from replication.system import Clock, Link
 
 
 class Wires:
-    """Loss, delay and the like between any two replicas, for each direction."""
+    """Applies link faults (loss, delay etc.) per direction between any two replicas."""
 
     def __init__(self, clock: Clock, rng: Random, deliver: Callable[[NodeId, bytes], None]) -> None:
-        """``deliver`` is called with each line that arrives, and for whom it is."""
+        """``deliver`` is called with the destination and the line of each arriving message."""
         self._clock = clock
         self._rng = rng
         self._deliver = deliver
-        self.gates: dict[Link, Gate] = {}  # of links on which there ever was a fault
+        self.gates: dict[Link, Gate] = {}  # only for links that have had a fault
         self.totals = LinkTotals()
         self.bytes: Counter[Link] = Counter()
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Put exactly these rules in force."""
+        """Replace the active rules with ``rules``."""
         faults = by_link(rules, "source", "destination")
         for link in faults:
             self.gates.setdefault(link, Gate(self._rng))
@@ -33,7 +33,7 @@ class Wires:
             gate.fault = faults.get(link)
 
     def send(self, source: NodeId, destination: NodeId, line: bytes) -> bool:
-        """Carry a line; return whether it will arrive, as far as this is known now."""
+        """Send a line; return False if it is dropped now. A delayed line may still be dropped."""
         link = source, destination
         self.totals.messages += 1
         self.totals.bytes += len(line)
@@ -54,7 +54,7 @@ class Wires:
         return bool(delays_ns)
 
     def _arrive(self, gate: Gate, destination: NodeId, line: bytes) -> None:
-        """Deliver a message that was late, unless its link was cut meanwhile."""
+        """Deliver a delayed message, unless its link was partitioned in the meantime."""
         gate.in_flight -= 1
         if gate.fault is not None and gate.fault.loss >= 1:
             gate.dropped += 1

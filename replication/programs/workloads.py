@@ -1,6 +1,6 @@
-"""From keys and values to Maelstrom's workloads, in which both are integers.
+"""Translation of key-value operations to Maelstrom's workloads, which use integers.
 
-Each text that a write leaves gets a number of its own. So a read names the write that it shows.
+Each written value gets a unique integer, so a read identifies the write that it observed.
 """
 
 import asyncio
@@ -18,50 +18,50 @@ from replication.tasks import even_if_one_fails
 from replication.v1 import control_pb2, storage_pb2
 
 Level: TypeAlias = storage_pb2.Consistency.ValueType
-NOTHING = 0  # what stands for a missing key where there may be none
-COMPARED_MAX = 20  # keys: each costs a program as much as a client's read, at every replica
-NOBODY = "P nobody:1|"  # how a text begins that no client has written
+NOTHING = 0  # represents a missing key, since compare-and-set needs the key to exist
+COMPARED_MAX = 20  # keys compared between replicas; each costs one read at every replica
+NOBODY = "P nobody:1|"  # prefix of a value that no client has written
 
 
 class Workload(ABC):
-    """The requests of clients as a program knows them; see ``replication.engines.work.Store``."""
+    """Translates client operations to Maelstrom requests; see ``engines.work.Store``."""
 
     def __init__(self, asking: Asking, hosts: Mapping[str, Host], keys: Sequence[str]) -> None:
         self.hosts = hosts
         self._ask = asking.ask
         self._names = asking.names
         self._keys = {key: number for number, key in enumerate(keys, 1)}
-        self._texts: dict[int, str] = {}  # by their numbers
+        self._texts: dict[int, str] = {}  # written values by their integers
         self._numbers: dict[str, int] = {}
-        self._written: dict[str, None] = {}  # keys, the latest last
-        self._sets: dict[str, str] = {}  # the key that each was added to
+        self._written: dict[str, None] = {}  # written keys, most recent last
+        self._sets: dict[str, str] = {}  # element -> key of the set that it was added to
 
     def greetings(self) -> Iterable[tuple[str, Mapping[str, object]]]:
-        """Return what a replica is told after init, each with its fields."""
+        """Return the messages to send to a replica after init, as (type, fields)."""
         return ()
 
     async def prepare(self, node: NodeId) -> None:  # noqa: B027
-        """Write by way of ``node`` what has to be there before clients come."""
+        """Write through ``node`` any data that must exist before the clients start."""
 
     @abstractmethod
     async def probe(self, node: NodeId) -> None:
-        """Ask for something that changes nothing; raise what is the matter."""
+        """Send a read-only request; raise the error if it fails."""
 
     @abstractmethod
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        """Return what a replica answers for every key."""
+        """Return the replica's contents, obtained through reads."""
 
     @abstractmethod
     async def read(self, host: Host, key: str, level: Level) -> Held | None:
-        """Return what the key holds, None if nothing."""
+        """Return the value of the key, or None if it has none."""
 
     @abstractmethod
     async def write(self, host: Host, key: str, text: str, level: Level) -> None:
-        """Let the key hold ``text``."""
+        """Set the key to ``text``."""
 
     @abstractmethod
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
-        """Let the key hold ``new`` if it holds ``old``; return whether it did."""
+        """Set the key to ``new`` if its value is ``old``; return whether it was set."""
 
     def _number(self, text: str) -> int:
         number = self._numbers.setdefault(text, NOTHING + 1 + len(self._numbers))
@@ -74,7 +74,7 @@ class Workload(ABC):
 
 
 def _holds(node: NodeId, key: str, texts: Sequence[str]) -> control_pb2.KeyContents:
-    """Return what ``node`` says of a key. It speaks for itself alone."""
+    """Return the contents of a key at ``node``, which is listed as its only owner."""
     versions = [version_of(Held(text)) for text in texts]
     for version in versions:
         version.ClearField("value")
@@ -82,10 +82,10 @@ def _holds(node: NodeId, key: str, texts: Sequence[str]) -> control_pb2.KeyConte
 
 
 class LinKv(Workload):
-    """A linearizable store of keys (doc/workloads.md, "Workload: Lin-kv")."""
+    """A linearizable key-value store (doc/workloads.md, "Workload: Lin-kv")."""
 
     async def prepare(self, node: NodeId) -> None:
-        """Make every key: the workload can compare only what is there."""
+        """Create every key, because compare-and-set works only on existing keys."""
         await even_if_one_fails(
             self._ask(node, "write", key=key, value=NOTHING) for key in self._keys.values()
         )
@@ -94,9 +94,9 @@ class LinKv(Workload):
         await self._value(node, 0)
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        """Return what it answers for the keys that were written last.
+        """Return the replica's values for the most recently written keys.
 
-        Who sends clients to the leader holds nothing that they see.
+        A replica that redirects clients to the leader has no visible contents.
         """
         keys = [*self._written][-COMPARED_MAX:]
         try:
@@ -139,43 +139,43 @@ class LinKv(Workload):
 
 
 class Broadcast(Workload):
-    """Sets that only grow: an element is a message to all (doc/workloads.md, "Broadcast").
+    """Grow-only sets: each element is a broadcast message (doc/workloads.md, "Broadcast").
 
-    There is one set, so it has the elements of all keys.
+    The program has a single set, which holds the elements of all keys.
     """
 
     def greetings(self) -> Iterable[tuple[str, Mapping[str, object]]]:
-        """Return the neighbours of all replicas: everybody is everybody's."""
+        """Return the topology message: a full mesh."""
         names = self._names.values()
-        topology = {each: [other for other in names if other != each] for each in names}
+        topology = {name: [other for other in names if other != name] for name in names}
         return [("topology", {"topology": topology})]
 
     async def probe(self, node: NodeId) -> None:
         await self._shown(node)
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
-        shown = await self._shown(node)
-        return [_holds(node, key, sorted(set(shown[key]))) for key in self._keys]
+        elements = await self._shown(node)
+        return [_holds(node, key, sorted(set(elements[key]))) for key in self._keys]
 
     async def _shown(self, node: NodeId) -> Mapping[str, list[str]]:
-        """Return what a replica shows of each key. What nobody has added is in all of them."""
-        shown: dict[str, list[str]] = {key: [] for key in self._keys}
+        """Return a replica's elements by key. An element that no client added is in every key."""
+        elements: dict[str, list[str]] = {key: [] for key in self._keys}
         values = (await self._ask(node, "read")).get("messages") or []
         if not isinstance(values, list):
             raise Indefinite("MALFORMED", f"{node} answered read with messages that are no list")
         for value in values:
             text = self._text(value)
-            for key in shown if text.startswith(NOBODY) else (self._sets[text],):
-                shown[key].append(text)
-        return shown
+            for key in elements if text.startswith(NOBODY) else (self._sets[text],):
+                elements[key].append(text)
+        return elements
 
     async def read(self, host: Host, key: str, level: Level) -> Held | None:
-        """Return all elements as one value, as clients keep sets (``client.requests``)."""
+        """Return all elements as one value, in the clients' set format (``client.requests``)."""
         texts = (await self._shown(host.node))[key]
         if not texts:
             return None
         writer = texts[-1].partition("|")[0]
-        return Held(f"{writer}|{SEPARATOR.join(each.partition('|')[2] for each in texts)}")
+        return Held(f"{writer}|{SEPARATOR.join(text.partition('|')[2] for text in texts)}")
 
     async def write(self, host: Host, key: str, text: str, level: Level) -> None:
         self._sets[text] = key

@@ -1,6 +1,6 @@
-"""Which systems there are to compare.
+"""Lookup of the backends that can be compared.
 
-registry   a backend by its name
-models     models of other systems, made of backends of ours: ``models.toml``
-packages   what has to be installed for some of them
+registry   backends by name
+models     models of other systems, built on the project's backends: ``models.toml``
+packages   install commands for optional dependencies
 """

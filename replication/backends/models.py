@@ -1,7 +1,8 @@
 """Models of named systems, for ``--leader like:rds``.
 
-A model is a backend of ours with the timeouts and quorums of another system. ``models.toml`` has
-them all. It says of each figure whether it is documented or fitted, and what the model leaves out.
+A model is one of the project's backends with the timeouts and quorums of another system.
+``models.toml`` defines all models, marks each value as documented or fitted, and lists what the
+model leaves out.
 """
 
 from collections.abc import Mapping
@@ -15,22 +16,22 @@ FILE = Path(__file__).with_suffix(".toml")
 
 @dataclass(frozen=True, slots=True)
 class Model:
-    """One system, as far as a backend of ours can act like it."""
+    """An approximation of one system by one of the project's backends."""
 
     system: str  # "Amazon RDS Multi-AZ"
     backend: str  # package.module:attribute
     source: str
     lacks: str  # what the model leaves out
-    original: str = ""  # how the system itself did beside it, and why it differed
-    documented: Mapping[str, Any] = field(default_factory=dict)  # settings, as a scenario has them
+    original: str = ""  # how the real system compared with the model, and why it differed
+    documented: Mapping[str, Any] = field(default_factory=dict)  # settings, in scenario format
     fitted: Mapping[str, Any] = field(default_factory=dict)
-    # Seconds, from and to: for how long nobody can write after the leader's machine is lost.
+    # Minimum and maximum write downtime in seconds after the leader's machine is lost.
     outage: tuple[float, float] | None = None
-    derived: bool = False  # these bounds are ours, from documented timeouts; else documented
+    derived: bool = False  # True: ``outage`` is derived from documented timeouts, not quoted
 
     @property
     def outage_words(self) -> str:
-        """The outage and where it comes from: "60 to 120 s, documented"."""
+        """The downtime and its source, such as "60 to 120 s, documented"."""
         if self.outage is None:
             return "until somebody acts"
         low, high = self.outage
@@ -39,13 +40,13 @@ class Model:
 
     @property
     def presets(self) -> dict[str, Any]:
-        """All settings in which it differs from its backend."""
+        """All settings in which the model differs from its backend."""
         return {**self.documented, **self.fitted}
 
 
 @cache
 def models() -> dict[str, Model]:
-    from tomllib import loads  # which nodes do without
+    from tomllib import loads  # imported late: node processes don't need it
 
     tables = loads(FILE.read_text(encoding="utf-8"))
     return {name: Model(**table) for name, table in tables.items()}

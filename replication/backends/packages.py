@@ -10,11 +10,12 @@ from importlib.util import find_spec
 def install_command(extra: str) -> str:
     """Return the command that installs the packages of an extra for this interpreter.
 
-    It names the packages themselves: a package index may know another project by our name.
+    The command lists the packages themselves, because a package index may have an unrelated project
+    with this project's name.
     """
     marker = f"extra == '{extra}'"
-    wanted = [each.partition(";") for each in requires("replication") or ()]
-    names = [name.strip() for name, _, rest in wanted if marker in rest.replace('"', "'")]
+    requirements = [requirement.partition(";") for requirement in requires("replication") or ()]
+    names = [name.strip() for name, _, rest in requirements if marker in rest.replace('"', "'")]
     assert names, f"there is an extra {extra}"
     if find_spec("pip") is None and shutil.which("uv"):
         return shlex.join(["uv", "pip", "install", "--python", sys.executable, *names])

@@ -1,4 +1,4 @@
-"""Which backends there are, by name: installed ones, models of systems, databases that run."""
+"""Backend lookup by name: installed backends, models, attached databases and programs."""
 
 import sys
 from collections.abc import Callable
@@ -19,27 +19,27 @@ PROGRAM = "node:"
 
 @cache
 def installed_backends() -> dict[str, str]:
-    """Return the path of each registered backend by name. Nodes get a path and search nothing."""
+    """Return the path of each registered backend by name. Nodes get a path and skip this lookup."""
     from importlib.metadata import entry_points
 
-    return {each.name: each.value for each in entry_points(group="replication.backends")}
+    return {entry.name: entry.value for entry in entry_points(group="replication.backends")}
 
 
 def _hidden(module: str) -> str:
-    """Return which file stands in the way of a package, "" if none does."""
-    first = sys.modules.get(module.partition(".")[0])
-    if "." not in module or first is None or hasattr(first, "__path__"):
+    """Return an error message if a file shadows the module's package, otherwise an empty string."""
+    top_level = sys.modules.get(module.partition(".")[0])
+    if "." not in module or top_level is None or hasattr(top_level, "__path__"):
         return ""
-    return f"{first.__file__} hides the package {first.__name__!r}: rename it"
+    return f"{top_level.__file__} hides the package {top_level.__name__!r}: rename it"
 
 
 def on_side(name: str, family: Family) -> str:
-    """Return the name of a backend on a side: a program may stand on either."""
+    """Return the backend name, with the side added for a program, which can run on either."""
     return f"{PROGRAM}{family}:{name.removeprefix(PROGRAM)}" if name.startswith(PROGRAM) else name
 
 
 def backend_path(name: str) -> str:
-    """Return where a backend is that ``load_backend`` finds: "package.module:attribute"."""
+    """Return the path from which ``load_backend`` loads a backend: "package.module:attribute"."""
     return name if ":" in name else installed_backends()[_registered(name)]
 
 
@@ -55,10 +55,10 @@ def _at(path: str) -> Any:
 def load_backend(name: str) -> Backend:
     """Return the backend registered as ``name``, or the object at ``package.module:attribute``.
 
-    ``attach:FILE`` is a database that runs already (``replication.engines.attach``), ``like:NAME``
-    a model of another system (``replication.backends.models``), ``node:SIDE:PATH`` a program
+    ``attach:FILE`` is a running database (``replication.engines.attach``), ``like:NAME`` a model of
+    another system (``replication.backends.models``), ``node:SIDE:PATH`` a program
     (``replication.programs``).
-    Raises ConfigError with what exists when there is no such backend.
+    Raises ConfigError, listing the installed backends, if there is no such backend.
     """
     if name.startswith(ATTACH):
         attached: Callable[[str], Backend] = _at("replication.engines.attach:attached")
@@ -76,19 +76,19 @@ def load_backend(name: str) -> Backend:
     try:
         backend = _at(path)
     except (ImportError, AttributeError) as error:
-        words = _hidden(path.partition(":")[0]) or str(error)
-        raise ConfigError([f"backend {name!r} cannot be loaded: {words}"]) from None
-    except Exception as error:  # of somebody else's module
-        where = "" if isinstance(error, SyntaxError) else line_of(error)  # which names its own
-        words = f"{type(error).__name__}: {error}{where}"
-        raise ConfigError([f"backend {name!r} cannot be loaded: {words}"]) from None
+        reason = _hidden(path.partition(":")[0]) or str(error)
+        raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
+    except Exception as error:  # a third-party module can raise anything
+        where = "" if isinstance(error, SyntaxError) else line_of(error)  # it has its own line
+        reason = f"{type(error).__name__}: {error}{where}"
+        raise ConfigError([f"backend {name!r} cannot be loaded: {reason}"]) from None
     if not isinstance(backend, Backend):
         raise ConfigError([f"{path} is a {type(backend).__name__}, expected a replication Backend"])
     return backend
 
 
 def modelled(name: str) -> Backend:
-    """Return the backend that acts like a system; raise ConfigError when there is no such model."""
+    """Return the backend that models a system; raise ConfigError if there is no such model."""
     model = models().get(name.lower())
     if model is None:
         raise ConfigError([f'there is no model "{LIKE}{name}"; there are: {", ".join(models())}'])

@@ -1,16 +1,17 @@
 """Clusters of node processes on this machine.
 
-    launcher    ``Cluster``: all nodes of one cluster, started together, stopped on every way out
-    process     one node process: its life, and the evidence of what was done to it
+    launcher    ``Cluster``: starts all nodes of a cluster and stops them on every exit path
+    process     lifecycle of one node process, with evidence that each fault took effect
     control     calls to the nodes' control service
     processes   a cluster as a ``replication.system.System``, to run a plan on
     links       faults on the links between nodes, and between clients and nodes
     timers      a precise clock
-    detached    clusters that outlive the command that started them, and faults struck by hand
+    detached    clusters that outlive the command that started them, and manual fault injection
     supervisor  the process that owns a detached cluster
 
-No node survives its owner. The owner stops all of them on every way out. When it is killed itself,
-each node sees the end of its standard input, and on Linux gets a signal (``replication.host``).
+No node outlives the process that owns it. The owner stops all nodes on every exit path. If the
+owner is killed, each node sees EOF on its stdin and, on Linux, gets a signal
+(``replication.host``).
 """
 
-import replication.client  # noqa: F401  (tells gRPC to be quiet, which must come before its import)
+import replication.client  # noqa: F401  (silences gRPC's logging; must run before grpc is imported)

@@ -1,4 +1,4 @@
-"""The control calls to the nodes of one cluster: with its secret, and a deadline on each."""
+"""Client for the nodes' control service. Every call carries the cluster secret and a deadline."""
 
 import asyncio
 from collections.abc import Awaitable, Iterable, Mapping
@@ -24,7 +24,7 @@ _T = TypeVar("_T")
 
 
 class _Forgotten(grpc.RpcError):
-    """The connection was closed during the call: the node is going away."""
+    """The connection was closed during the call because the node is being stopped."""
 
 
 class ControlFailed(NoAnswer):
@@ -38,10 +38,10 @@ class ControlFailed(NoAnswer):
 
 
 class Control:
-    """Control of some nodes. Any node that does not answer in time raises ControlFailed."""
+    """Control client for a set of nodes. Raises ControlFailed if a node doesn't answer in time."""
 
     def __init__(self, endpoints: Mapping[str, str], secret: str) -> None:
-        """``endpoints`` are the nodes and their addresses (host:port)."""
+        """``endpoints`` maps each node to its address (host:port)."""
         self._endpoints = dict(endpoints)
         self._metadata = ((SECRET_METADATA, secret),)
         self._channels: dict[str, grpc.aio.Channel] = {}
@@ -53,7 +53,7 @@ class Control:
         await self.close()
 
     async def ask(self, node: str, request: Message, timeout_s: float = CALL_TIMEOUT_S) -> Any:
-        """Make the call that a request is named after, and return its response."""
+        """Call the RPC named after the request's type, and return its response."""
         name = type(request).__name__.removesuffix("Request")
         method = getattr(self._stub(node), name)
         call = method(request, timeout=timeout_s, metadata=self._metadata)
@@ -62,19 +62,19 @@ class Control:
     async def statuses(
         self, nodes: Iterable[str], timeout_s: float = CALL_TIMEOUT_S
     ) -> dict[str, control_pb2.StatusResponse]:
-        """Ask many nodes at once; those that do not answer are left out."""
-        asked = list(nodes)
+        """Query the nodes concurrently; nodes that do not answer are left out."""
+        targets = list(nodes)
         answers = await asyncio.gather(
-            *(self.ask(node, control_pb2.StatusRequest(), timeout_s) for node in asked),
+            *(self.ask(node, control_pb2.StatusRequest(), timeout_s) for node in targets),
             return_exceptions=True,
         )
-        found = {}
-        for node, answer in zip(asked, answers, strict=True):
+        statuses = {}
+        for node, answer in zip(targets, answers, strict=True):
             if isinstance(answer, control_pb2.StatusResponse):
-                found[node] = answer
+                statuses[node] = answer
             elif not isinstance(answer, ControlFailed):
                 raise answer
-        return found
+        return statuses
 
     async def command(
         self, node: str, request: control_pb2.CommandRequest, timeout_s: float
@@ -104,7 +104,7 @@ class Control:
             call.cancel()
 
     async def forget(self, node: str) -> None:
-        """Close the connection to a node that is going away; the next call makes a fresh one."""
+        """Close the connection to a node that is being stopped; the next call reconnects."""
         channel = self._channels.pop(node, None)
         if channel is not None:
             await channel.close()
@@ -129,7 +129,7 @@ async def _answer(node: str, name: str, call: Awaitable[_T]) -> _T:
 
 
 async def _kept(call: Awaitable[_T]) -> _T:
-    """Await a call. When its connection is closed, it is the call that is cancelled, not we."""
+    """Await a call; raise _Forgotten if a closed channel cancels the call but not this task."""
     try:
         return await call
     except asyncio.CancelledError:

@@ -1,4 +1,4 @@
-"""What the processes of a run, and those of others, get of this machine's cores."""
+"""CPU contention in a run: run-queue wait of its processes, and CPU use by other processes."""
 
 import asyncio
 import os
@@ -11,9 +11,10 @@ from pathlib import Path
 from replication.cluster.process import process_stat, process_state
 from replication.history import MachineReport
 
-LOOK_S = 0.1  # a killed node takes along its waits since the last look
+LOOK_S = 0.1  # poll interval; a killed node's wait time since the last poll is lost
 TICKS_PER_S = os.sysconf("SC_CLK_TCK")
-# Of the first line of /proc/stat: what is no work, and what other machines took of the host.
+# Fields of the first line of /proc/stat that don't count as CPU use: idle time, and time used by
+# other virtual machines.
 NO_WORK = ("idle", "iowait", "steal", "guest", "guest_nice")
 STAT = (
     "user",
@@ -31,15 +32,15 @@ STAT = (
 
 @dataclass(slots=True)
 class Waits:
-    """How long some processes waited for a core; paused and dead ones are left out."""
+    """Run-queue wait time of a set of processes, excluding paused and dead ones."""
 
-    read: Callable[[int], int | None]  # pid -> how long it has waited so far; None: not known
+    read: Callable[[int], int | None]  # pid -> total wait in nanoseconds; None if unknown
     waited_ns: int = 0
     watched_ns: int = 0
     _last: dict[int, tuple[int, int]] = field(default_factory=dict)  # pid -> (when, waited so far)
 
     def look(self, now_ns: int, pids: Iterable[int]) -> None:
-        """Add each process's waits since the last look at it."""
+        """Add each process's wait time since the previous poll."""
         last, self._last = self._last, {}
         for pid in pids:
             waited_ns = self.read(pid)
@@ -53,14 +54,14 @@ class Waits:
 
     @property
     def share(self) -> float | None:
-        """The share of time spent waiting; None if the kernel does not count it."""
+        """The fraction of time spent waiting; None if the kernel does not report it."""
         return round(self.waited_ns / self.watched_ns, 4) if self.watched_ns else None
 
 
 def waited_so_far(pid: int) -> int | None:
-    """Return how long the main thread has waited for a core since its start.
+    """Return the nanoseconds that the main thread has waited for a core since it started.
 
-    None if the process is paused or gone, or if this kernel does not count.
+    Returns None if the process is paused or gone, or if the kernel has no scheduler statistics.
     """
     try:
         ran_ns, waited_ns, _ = Path(f"/proc/{pid}/schedstat").read_text().split()
@@ -70,14 +71,14 @@ def waited_so_far(pid: int) -> int | None:
 
 
 class Waiting:
-    """The load driver, which is this process, and the nodes of a cluster."""
+    """Measures CPU contention for the load driver (this process) and the nodes of a cluster."""
 
     def __init__(
         self, nodes: Callable[[], Iterable[int]], helpers: Callable[[], Iterable[int]] = tuple
     ) -> None:
-        """Both return the ids of processes that run, each with one thread that does its work.
+        """Both callables return PIDs of running processes that do their work on one thread.
 
-        ``helpers`` are those without which the load driver gets no answer.
+        ``helpers`` are processes that the load driver's requests depend on.
         """
         self._pids = nodes
         self._helpers = helpers
@@ -86,7 +87,7 @@ class Waiting:
         self._others_share: float | None = None
 
     async def watch(self, until_ns: int) -> None:
-        """Look again and again until that time of the monotonic clock."""
+        """Poll until the monotonic clock reaches ``until_ns``."""
         while True:
             now_ns = time.monotonic_ns()
             self._nodes.look(now_ns, self._pids())
@@ -96,43 +97,45 @@ class Waiting:
             await asyncio.sleep(min(LOOK_S, (until_ns - now_ns) / 1e9))
 
     async def watch_load(self, until_ns: int) -> None:
-        """Do the same, and note what others use until then, or until this is cancelled.
+        """Like ``watch``, but also measure other processes' CPU use, even if cancelled early.
 
-        The nodes are to be processes that this one has started.
+        The nodes must be descendants of this process.
         """
-        begun_ns, before_s = time.monotonic_ns(), others_s()
+        start_ns, before_s = time.monotonic_ns(), others_s()
         try:
             await self.watch(until_ns)
         finally:
-            there_s = (time.monotonic_ns() - begun_ns) / 1e9 * (os.cpu_count() or 1)
-            share = (others_s() - before_s) / there_s
-            self._others_share = round(min(max(share, 0.0), 1.0), 4)
+            capacity_s = (time.monotonic_ns() - start_ns) / 1e9 * (os.cpu_count() or 1)
+            fraction = (others_s() - before_s) / capacity_s
+            self._others_share = round(min(max(fraction, 0.0), 1.0), 4)
 
     def report(self) -> MachineReport:
-        """Return how much was waited, and what others used."""
+        """Return the wait fractions of nodes and driver, and the CPU use of other processes."""
         return MachineReport(self._nodes.share, self._driver.share, self._others_share)
 
 
 def others_s() -> float:
-    """Return the CPU time of all processes but this one and what it has started."""
+    """Return the CPU seconds used by all processes except this one and its descendants."""
     ticks = Path("/proc/stat").read_text().partition("\n")[0].split()[1:]
-    worked = sum(int(each) for name, each in zip(STAT, ticks, strict=False) if name not in NO_WORK)
-    return worked / TICKS_PER_S - sum(map(cpu_s, descendants(os.getpid())))
+    busy_ticks = sum(
+        int(count) for name, count in zip(STAT, ticks, strict=False) if name not in NO_WORK
+    )
+    return busy_ticks / TICKS_PER_S - sum(map(cpu_s, descendants(os.getpid())))
 
 
 def descendants(pid: int) -> Iterator[int]:
-    """Yield a process and all that it has started, parents first."""
+    """Yield a process and all its descendants, parents first."""
     children: dict[int, list[int]] = {}
     for path in Path("/proc").glob("[0-9]*/stat"):
         if fields := process_stat(int(path.parent.name)):
             children.setdefault(int(fields[1]), []).append(int(path.parent.name))
-    waiting = deque([pid])
-    while waiting:
-        found = waiting.popleft()
-        yield found
-        waiting.extend(sorted(children.get(found, ())))
+    queue = deque([pid])
+    while queue:
+        current = queue.popleft()
+        yield current
+        queue.extend(sorted(children.get(current, ())))
 
 
 def cpu_s(pid: int) -> float:
-    """Return the CPU time of a process and of its children that have ended."""
+    """Return the CPU seconds of a process and of its exited children."""
     return sum(map(int, process_stat(pid)[11:15])) / TICKS_PER_S

@@ -2,17 +2,18 @@
 
 A detached cluster lives in a folder of its own, usually ``runs/up/NAME``:
 
-    spec.json       what was asked for; the nodes' data belong to it
-    cluster.json    where the cluster is, while it is up; readable by its owner alone (the secret)
-    supervisor.log  the log of the owning process
-    n1/ n2/ ...     the nodes
+    spec.json       the requested configuration, which the nodes' data belong to
+    cluster.json    endpoints and PIDs while the cluster is up; owner-only, as it holds the secret
+    supervisor.log  the log of the supervisor process
+    n1/ n2/ ...     the nodes' folders
 
-The supervisor owns the nodes as a runner does: when it is killed, they end. A ``cluster.json``
-whose supervisor is gone is stale. It is recognised by process id and start time, never trusted, and
+The supervisor owns the nodes as a runner does: if it is killed, they exit. A ``cluster.json`` whose
+supervisor is gone is stale. A stale file is detected by PID and start time, never trusted, and
 removed by the next ``up`` or ``down``.
 
-Faults by hand are for showing a failover live. Signals go to the nodes themselves, cuts through
-their control service. Only the supervisor can start nodes: on SIGHUP it starts all that are down.
+Manual fault injection is for demonstrating a failover live. Signals go directly to the nodes, and
+partitions are set through their control service. Only the supervisor can start nodes: on SIGHUP it
+starts all that are down.
 """
 
 import asyncio
@@ -46,56 +47,56 @@ SPEC_FORMAT = 1
 STATE_FILE = "cluster.json"
 LOG_FILE = "supervisor.log"
 UP_LINE = b"UP\n"
-UP_TIMEOUT_S = 25.0  # on top of what the cluster needs until it serves
+UP_TIMEOUT_S = 25.0  # in addition to the cluster's own serving timeout
 DOWN_TIMEOUT_S = 5.0
 POLL_S = 0.01
 
 
 @dataclass(frozen=True, slots=True)
 class Detached:
-    """A detached cluster as its state file tells of it."""
+    """A detached cluster, as described by its state file."""
 
     name: str
     folder: Path
     family: Family
-    backend: str  # as it was given: "raft"
+    backend: str  # the name as given, such as "raft"
     endpoints: Mapping[NodeId, str]
     secret: str  # for ``control.Control``
     supervisor_pid: int
-    supervisor_started: int  # in ticks since boot: a process id may be used again, not both
-    pids: Mapping[NodeId, int]  # of the nodes that run
-    starts: int = 0  # how often the nodes that were down have been started again
-    url: str = ""  # of a real database (``replication.engines.by_hand``): that of whoever leads
+    supervisor_started: int  # start time in ticks since boot; guards against PID reuse
+    pids: Mapping[NodeId, int]  # of the running nodes
+    starts: int = 0  # restart requests (SIGHUP) that the supervisor has completed
+    url: str = ""  # the leader's URL, for a real database (``replication.engines.by_hand``)
 
     @property
     def alive(self) -> bool:
-        """Whether the supervisor runs, and is not another process with its number."""
+        """Whether the supervisor is running, and not another process that reuses its PID."""
         return (
             process_state(self.supervisor_pid) not in "XZ"
             and start_ticks(self.supervisor_pid) == self.supervisor_started
         )
 
     def write(self) -> None:
-        """Write the state file, all of it or nothing."""
+        """Write the state file atomically."""
         path = self.folder / STATE_FILE
-        fresh = path.with_suffix(f".{secrets.token_hex(4)}")
-        descriptor = os.open(fresh, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
+        temporary = path.with_suffix(f".{secrets.token_hex(4)}")
+        descriptor = os.open(temporary, os.O_WRONLY | os.O_CREAT | os.O_EXCL, 0o600)
         with open(descriptor, "w") as stream:
             json.dump(asdict(self), stream, indent=2, default=str)
-        fresh.rename(path)
+        temporary.rename(path)
 
 
 def up(name: str, spec: ClusterSpec) -> Detached:
-    """Start a cluster that stays; return when it serves. ``spec.folder`` is its folder.
+    """Start a detached cluster in ``spec.folder``; return once it serves.
 
-    Nodes find what an earlier cluster of the same name and kind has stored. Raises ConfigError when
-    that one is still up or was of another kind, NodeFailed when it does not start.
+    Nodes keep the data of an earlier cluster of the same name and kind. Raises ConfigError if that
+    cluster is still up or was of another kind, and NodeFailed if the new one does not start.
     """
     refuse_other_systems()
     folder = spec.folder.resolve()
-    known = read_state(folder)
-    if known is not None and known.alive:
-        raise ConfigError([f"{name} is up already, as {known.backend}; stop it first"])
+    existing = read_state(folder)
+    if existing is not None and existing.alive:
+        raise ConfigError([f"{name} is up already, as {existing.backend}; stop it first"])
     folder.mkdir(parents=True, exist_ok=True)
     _claim(folder, name, spec)
     (folder / STATE_FILE).unlink(missing_ok=True)
@@ -107,12 +108,12 @@ def up(name: str, spec: ClusterSpec) -> Detached:
 
 
 def down(state: Detached) -> bool:
-    """Stop a cluster and wait until it is gone; False when it was gone already (a stale file)."""
+    """Stop a cluster and wait for its exit; return False if it was already gone (a stale file)."""
     was_alive = state.alive
     if was_alive:
         os.kill(state.supervisor_pid, signal.SIGTERM)
         if not _gone(state):
-            # Its nodes go with it: the kernel sees to that.
+            # The kernel kills the nodes along with their supervisor.
             os.kill(state.supervisor_pid, signal.SIGKILL)
             _gone(state)
     (state.folder / STATE_FILE).unlink(missing_ok=True)
@@ -122,7 +123,7 @@ def down(state: Detached) -> bool:
 def read_state(folder: Path) -> Detached | None:
     """Return the cluster in ``folder``, alive or stale; None when there is no state file.
 
-    Raises ConfigError when the file is not one of ours.
+    Raises ConfigError if the file is not a valid state file.
     """
     path = folder / STATE_FILE
     try:
@@ -137,9 +138,9 @@ def read_state(folder: Path) -> Detached | None:
 
 
 def list_states(root: Path) -> list[Detached]:
-    """Return the clusters whose folders lie in ``root``, in order of name."""
-    found = (read_state(path.parent) for path in sorted(root.glob(f"*/{STATE_FILE}")))
-    return [state for state in found if state is not None]
+    """Return the clusters whose folders are in ``root``, sorted by name."""
+    states = (read_state(path.parent) for path in sorted(root.glob(f"*/{STATE_FILE}")))
+    return [state for state in states if state is not None]
 
 
 def read_spec(folder: Path) -> ClusterSpec:
@@ -191,7 +192,7 @@ def _claim(folder: Path, name: str, spec: ClusterSpec) -> None:
 
 
 def _start_supervisor(name: str, folder: Path, timeout_s: float) -> None:
-    """Start the supervisor and wait for its word that the cluster serves."""
+    """Start the supervisor and wait until it reports that the cluster serves."""
     log = folder / LOG_FILE
     reader, writer = os.pipe()
     try:
@@ -208,9 +209,9 @@ def _start_supervisor(name: str, folder: Path, timeout_s: float) -> None:
         )
     finally:
         os.close(writer)
-    with open(reader, "rb", buffering=0) as said:
-        ready, _, _ = select.select([said], [], [], timeout_s)
-        if ready and said.read(len(UP_LINE)) == UP_LINE:
+    with open(reader, "rb", buffering=0) as pipe:
+        ready, _, _ = select.select([pipe], [], [], timeout_s)
+        if ready and pipe.read(len(UP_LINE)) == UP_LINE:
             return
     tail = "".join(f"\n    {line}" for line in log.read_text().splitlines()[-5:])
     raise NodeFailed("", f"{name} did not start; see {log}{tail}")
@@ -238,50 +239,50 @@ LEADER, FOLLOWER = "leader", "follower"
 def resolve(state: Detached, names: Iterable[str]) -> list[NodeId]:
     """Return the named nodes.
 
-    ``leader`` is the leader of the highest term, ``follower`` the first of the others that answers.
+    ``leader`` is the leader with the highest term, ``follower`` the first other node that responds.
 
     Raises ConfigError with all unknown names.
     """
-    found, problems = [], []
+    nodes, problems = [], []
     for name in names:
         if name in (LEADER, FOLLOWER):
             leader, followers = asyncio.run(_roles(state))
-            left = [each for each in followers if each not in found]
+            unused = [node for node in followers if node not in nodes]
             if leader is None:
                 problems.append(f"nobody leads {state.name} now")
-            elif name == FOLLOWER and not left:
+            elif name == FOLLOWER and not unused:
                 problems.append(f"nobody follows in {state.name} now")
             else:
-                found.append(leader if name == LEADER else left[0])
+                nodes.append(leader if name == LEADER else unused[0])
         elif name in state.endpoints:
-            found.append(name)
+            nodes.append(name)
         else:
             problems.append(
                 f"no node {name!r} in {state.name}; there is {', '.join(state.endpoints)}"
             )
     if problems:
         raise ConfigError(problems)
-    return list(dict.fromkeys(found))
+    return list(dict.fromkeys(nodes))
 
 
 async def _roles(state: Detached) -> tuple[NodeId | None, list[NodeId]]:
-    """Return the leader and the others that answer."""
+    """Return the leader and the other nodes that respond."""
     async with Control(state.endpoints, state.secret) as control:
-        found = await control.statuses(state.endpoints)
-    # One that was cut off may still believe that it leads.
-    leading = [
+        statuses = await control.statuses(state.endpoints)
+    # A partitioned former leader may still report itself as leader.
+    leaders = [
         (answer.status.term, node)
-        for node, answer in found.items()
+        for node, answer in statuses.items()
         if answer.status.role == event_pb2.ROLE_LEADER
     ]
-    leader = max(leading)[1] if leading else None
-    return leader, [node for node in state.endpoints if node in found and node != leader]
+    leader = max(leaders)[1] if leaders else None
+    return leader, [node for node in state.endpoints if node in statuses and node != leader]
 
 
 def process_of(state: Detached, node: NodeId) -> int | None:
-    """Return the process id of a node that runs, paused or not.
+    """Return the PID of a running or paused node; None if it is down.
 
-    The number in the state file may be another process's by now: its name and folder tell.
+    The PID in the state file may have been reused, so the process name and folder are verified.
     """
     pid = state.pids.get(node)
     if pid is None or process_state(pid) in "XZ":
@@ -295,7 +296,7 @@ def process_of(state: Detached, node: NodeId) -> int | None:
 
 
 def kill(state: Detached, nodes: list[NodeId]) -> list[str]:
-    """End nodes with SIGKILL; return a line of evidence for each."""
+    """Kill nodes with SIGKILL; return a line of evidence for each."""
     return _signal(state, nodes, signal.SIGKILL, "XZ", "is gone")
 
 
@@ -306,7 +307,7 @@ def stop(state: Detached, nodes: list[NodeId]) -> list[str]:
 
 
 def pause(state: Detached, nodes: list[NodeId]) -> list[str]:
-    """Stop nodes in their tracks with SIGSTOP; their connections stay open."""
+    """Pause nodes with SIGSTOP; their connections stay open."""
     return _signal(state, nodes, signal.SIGSTOP, "T", "stands still")
 
 
@@ -348,21 +349,23 @@ def start(state: Detached) -> list[str]:
     os.kill(state.supervisor_pid, signal.SIGHUP)
     deadline = time.monotonic() + START_TIMEOUT_S
     while True:
-        now = read_state(state.folder)
-        if now is not None and now.starts > state.starts:
+        current = read_state(state.folder)
+        if current is not None and current.starts > state.starts:
             break
-        if now is None or not now.alive or time.monotonic() > deadline:
+        if current is None or not current.alive or time.monotonic() > deadline:
             raise NodeFailed("", f"nothing was started; see {state.folder / LOG_FILE}")
         time.sleep(LOOK_S)
-    missing = [node for node in down if process_of(now, node) is None]
+    missing = [node for node in down if process_of(current, node) is None]
     if missing:
-        said = "".join(f"\n    {_last_line(state.folder / node / NODE_LOG)}" for node in missing)
-        raise NodeFailed("", f"{', '.join(missing)} did not start{said}")
-    return [f"{node} (pid {now.pids[node]}) runs again" for node in down]
+        log_lines = "".join(
+            f"\n    {_last_line(state.folder / node / NODE_LOG)}" for node in missing
+        )
+        raise NodeFailed("", f"{', '.join(missing)} did not start{log_lines}")
+    return [f"{node} (pid {current.pids[node]}) runs again" for node in down]
 
 
 def how_to_replace(state: Detached, node: NodeId) -> str:
-    """Return what is wrong with a node whose data are damaged, and how it gets another disk."""
+    """Return a message that explains a node's corrupt data and how to rebuild the node."""
     folder = state.folder / node
     return (
         f"{node} is not up: its data are damaged, and the others serve without it\n"
@@ -378,48 +381,48 @@ def _last_line(log: Path) -> str:
 
 
 def cut(state: Detached, nodes: list[NodeId]) -> list[str]:
-    """Cut nodes off from all others, in the place of an earlier cut; clients reach everybody."""
+    """Partition nodes from the rest, replacing any earlier partition; clients are unaffected."""
     if set(nodes) >= set(state.endpoints):
         raise ConfigError([f"nobody is left to cut {', '.join(nodes)} off from"])
     others = [node for node in state.endpoints if node not in nodes]
-    told = asyncio.run(_set_links(state, apart(nodes, others)))
-    return [f"{', '.join(nodes)} cut off from {', '.join(others)}; told {', '.join(told)}"]
+    notified = asyncio.run(_set_links(state, apart(nodes, others)))
+    return [f"{', '.join(nodes)} cut off from {', '.join(others)}; told {', '.join(notified)}"]
 
 
 def heal(state: Detached) -> list[str]:
-    """Undo everything: let paused nodes go on, start those that are down, take all cuts back.
+    """Undo all faults: resume paused nodes, start those that are down, remove partitions.
 
-    Returns when all nodes are in touch again, and raises NodeFailed when that takes too long.
+    Returns once all nodes are connected again; raises NodeFailed if that takes too long.
     """
     paused = [
         node
         for node in state.endpoints
         if (pid := process_of(state, node)) is not None and process_state(pid) == "T"
     ]
-    words = resume(state, paused)
+    lines = resume(state, paused)
     if any(process_of(state, node) is None for node in state.endpoints):
-        words += start(state)
-    told = asyncio.run(_set_links(state, {node: [] for node in state.endpoints}))
+        lines += start(state)
+    notified = asyncio.run(_set_links(state, {node: [] for node in state.endpoints}))
     missing = asyncio.run(_until_whole(state))
     if missing:
         raise NodeFailed("", f"{state.name} is not whole after {WHOLE_TIMEOUT_S:g} s: {missing}")
-    return [*words, f"no links are cut; told {', '.join(told)}"]
+    return [*lines, f"no links are cut; told {', '.join(notified)}"]
 
 
 async def _until_whole(state: Detached) -> str:
-    """Wait until the cluster serves in full; return what is missing after the timeout."""
+    """Wait until the cluster fully serves; return "", or on timeout the reason it does not."""
     deadline = time.monotonic() + WHOLE_TIMEOUT_S
     async with Control(state.endpoints, state.secret) as control:
         while True:
-            found = await control.statuses(state.endpoints)
-            missing = what_is_missing(state.endpoints, found)
+            statuses = await control.statuses(state.endpoints)
+            missing = what_is_missing(state.endpoints, statuses)
             if not missing or time.monotonic() > deadline:
                 return missing
             await asyncio.sleep(WHOLE_POLL_S)
 
 
 def apart(nodes: list[NodeId], others: list[NodeId]) -> dict[NodeId, list[NodeId]]:
-    """Return whom each node is cut off from when two groups are."""
+    """Return each node's unreachable peers in a partition between the two groups."""
     return dict.fromkeys(nodes, others) | dict.fromkeys(others, nodes)
 
 
@@ -431,7 +434,7 @@ async def _set_links(state: Detached, cuts: Mapping[NodeId, list[NodeId]]) -> li
 async def set_links(
     state: Detached, control: Control, cuts: Mapping[NodeId, list[NodeId]]
 ) -> list[NodeId]:
-    """Cut each node off from the given ones, in both directions; return the running nodes."""
+    """Block each node's links to the given peers in both directions; return the nodes updated."""
     running = [
         node
         for node in cuts

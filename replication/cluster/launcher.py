@@ -1,7 +1,7 @@
-"""All processes of one cluster: started together, watched, and stopped on every way out.
+"""Starts and monitors the processes of one cluster, and stops them on every exit path.
 
-The cluster holds two loopback ports for each node, one for clients and one for the other nodes, for
-as long as it lives, dead nodes included.
+The cluster reserves two loopback ports per node, one for clients and one for peers, for its whole
+lifetime, even while a node is down.
 """
 
 import asyncio
@@ -39,22 +39,23 @@ LOOPBACK = "127.0.0.1"
 
 
 class Ports:
-    """Free ports, held by sockets that are bound with SO_REUSEPORT and never listen.
+    """Free ports, reserved by sockets that are bound with SO_REUSEPORT and never listen.
 
-    A node binds beside the holder. While it is down, connections are refused, and nobody else gets
-    the port: Linux never hands out a port that is in use, shared or not, when it chooses one.
+    A node binds to the same port as the reserving socket. While the node is down, connections are
+    refused and no other process gets the port: Linux never auto-assigns a port that is in use,
+    shared or not.
     """
 
     def __init__(self, count: int) -> None:
         self._sockets = [socket.socket() for _ in range(count)]
-        for each in self._sockets:
-            each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            each.bind((LOOPBACK, 0))
-        self.numbers = [int(each.getsockname()[1]) for each in self._sockets]
+        for sock in self._sockets:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            sock.bind((LOOPBACK, 0))
+        self.numbers = [int(sock.getsockname()[1]) for sock in self._sockets]
 
     def release(self) -> None:
-        for each in self._sockets:
-            each.close()
+        for sock in self._sockets:
+            sock.close()
         self._sockets.clear()
 
 
@@ -62,12 +63,12 @@ READY_TIMEOUT_S = 20.0
 SERVING_TIMEOUT_NS = 15_000_000_000
 SERVING_POLL_S = 0.01
 STOP_TIMEOUT_S = 1.0  # a node stops within half a second of SIGTERM
-FAILURE_TIMEOUT_S = 5.0  # from a write that is refused to the end of the process
+FAILURE_TIMEOUT_S = 5.0  # from a failed disk write until the process exits
 
 
 @dataclass(frozen=True, slots=True)
 class ClusterSpec:
-    """What to start. Each node gets the folder ``folder/NODE``, made if need be."""
+    """Configuration of a cluster. Each node gets the folder ``folder/NODE``, created if needed."""
 
     nodes: tuple[NodeId, ...]  # the members
     backend: BackendChoice
@@ -75,8 +76,8 @@ class ClusterSpec:
     folder: Path
     sync: str = SYNC_ALWAYS  # see replication.host.config
     seed: int = 0
-    spares: tuple[NodeId, ...] = ()  # not started, until ``start_node``; no members
-    probes: bool = False  # nodes tell how long messages take
+    spares: tuple[NodeId, ...] = ()  # non-members, started only by ``start_node``
+    probes: bool = False  # nodes measure message latency
     progress: bool = False  # nodes record their replication progress
 
     @property
@@ -91,7 +92,7 @@ class ClusterSpec:
 
 
 def refuse_other_systems() -> None:
-    """Raise ConfigError where the operating system can't run nodes as we do."""
+    """Raise ConfigError unless the operating system is Linux, which node processes need."""
     if (system := platform.system()) != "Linux":
         raise ConfigError([f"real nodes need Linux, this is {system}; simulate works here too"])
 
@@ -99,14 +100,14 @@ def refuse_other_systems() -> None:
 class Cluster:
     """The nodes of one cluster on this machine, as processes that do not outlive this one.
 
-    Use it as ``async with Cluster(spec) as cluster``: the nodes are started, and whatever happens
-    inside, none is left. A cancellation while they are being stopped kills them at once.
+    Use it as ``async with Cluster(spec) as cluster``: the nodes are started on entry and always
+    stopped on exit. A cancellation while they are being stopped kills them immediately.
     """
 
     def __init__(self, spec: ClusterSpec, *, spares_lost: bool = False) -> None:
-        """Make it, without starting anything.
+        """Create the cluster without starting it.
 
-        With ``spares_lost`` it starts without the members whose data are damaged.
+        With ``spares_lost``, it starts without the members whose data are corrupt.
         """
         self.spec = spec
         self.lost: dict[NodeId, NodeFailed] = {}
@@ -114,12 +115,12 @@ class Cluster:
         self.secret = secrets.token_hex(16)
         self.endpoints: Mapping[NodeId, str] = {}
         self.control = Control({}, self.secret)
-        self.surprises: list[NodeFailed] = []  # nodes that ended without being asked to
+        self.surprises: list[NodeFailed] = []  # nodes that exited unexpectedly
         self.surprised = asyncio.Event()
         self._zygote: Zygote | None = None
         self._held = ExitStack()  # the zygote and the ports
         self._paused: set[NodeId] = set()
-        self._starting: set[NodeId] = set()  # started again, and not yet to be asked anything
+        self._starting: set[NodeId] = set()  # restarted, and not yet ready for calls
         self._processes = {
             node: NodeProcess(node, spec.folder / node, self._on_end) for node in spec.everybody
         }
@@ -138,20 +139,20 @@ class Cluster:
     async def start(self) -> None:
         """Start all members at once and wait until each serves its API.
 
-        Raises NodeFailed when one does not, with the reason. They know each other but need not have
-        elected anybody yet: see ``wait_until_serving``.
+        Raises NodeFailed with the reason if one does not. The nodes know each other but may not
+        have elected a leader yet: see ``wait_until_serving``.
         """
-        everybody = self.spec.everybody
-        ports = Ports(2 * len(everybody))
+        nodes = self.spec.everybody
+        ports = Ports(2 * len(nodes))
         self._held.callback(ports.release)
-        # Early, since its imports take as long as all the rest.
+        # Start the zygote early: its imports take as long as the rest of the startup.
         self._zygote = Zygote(self.spec.backend.path, self.spec.folder)
         self._held.callback(self._zygote.close)
         addresses = [f"{LOOPBACK}:{port}" for port in ports.numbers]
-        self.endpoints = dict(zip(everybody, addresses[::2], strict=True))
+        self.endpoints = dict(zip(nodes, addresses[::2], strict=True))
         self.control = Control(self.endpoints, self.secret)
-        peers = dict(zip(everybody, addresses[1::2], strict=True))
-        for node in everybody:
+        peers = dict(zip(nodes, addresses[1::2], strict=True))
+        for node in nodes:
             self._write_config(node, peers)
         members = [self._processes[node] for node in self.spec.nodes]
         await until_one_fails(map(self._start_member, members))
@@ -181,7 +182,7 @@ class Cluster:
             addresses=peers,
             spares=list(spec.spares),
             backend=spec.backend.path,
-            # The process is started in another folder than this one at will.
+            # Absolute, because the node may run in a different working directory.
             folder=str(folder.resolve()),
             secret=self.secret,
             settings=asdict(spec.backend.settings),
@@ -195,9 +196,9 @@ class Cluster:
         path.write_text(config.to_json())
 
     async def wait_until_serving(self) -> None:
-        """Wait until clients can be served: a leader that all know, or all replicas in touch.
+        """Wait until clients can be served: all nodes know the leader, or all are connected.
 
-        Raises NodeFailed with what is missing when that takes too long.
+        Raises NodeFailed with the reason if that takes too long.
         """
         timeout_s = self.spec.serving_timeout_s
         nodes = [node for node in self.spec.nodes if node not in self.lost]
@@ -205,21 +206,21 @@ class Cluster:
         try:
             async with asyncio.timeout(timeout_s):
                 while missing:
-                    found = await self.control.statuses(nodes)
-                    missing = what_is_missing(nodes, found)
+                    statuses = await self.control.statuses(nodes)
+                    missing = what_is_missing(nodes, statuses)
                     if self.surprises:
                         raise self.surprises[0]
                     if missing:
                         await asyncio.sleep(SERVING_POLL_S)
         except TimeoutError:
-            words = f"the cluster does not serve after {timeout_s:g} s: {missing}"
-            words = "\n".join([words, *map(str, self.lost.values())])
-            raise NodeFailed("", words) from None
+            message = f"the cluster does not serve after {timeout_s:g} s: {missing}"
+            message = "\n".join([message, *map(str, self.lost.values())])
+            raise NodeFailed("", message) from None
 
     # Single nodes.
 
     def is_up(self, node: NodeId) -> bool:
-        """Whether there is a process that answers: not paused, and no longer starting."""
+        """Whether the node's process can answer: it is running, not paused and not starting."""
         return self.is_running(node) and node not in self._paused | self._starting
 
     def is_running(self, node: NodeId) -> bool:
@@ -227,18 +228,18 @@ class Cluster:
         return self._processes[node].pid is not None
 
     def pids(self) -> dict[NodeId, int]:
-        found = {node: process.pid for node, process in self._processes.items()}
-        return {node: pid for node, pid in found.items() if pid is not None}
+        pids = {node: process.pid for node, process in self._processes.items()}
+        return {node: pid for node, pid in pids.items() if pid is not None}
 
     async def kill(self, node: NodeId) -> Evidence:
-        """End a node with SIGKILL, as if its power were gone but not its page cache."""
+        """Kill a node with SIGKILL. Unlike in a power loss, the page cache survives."""
         self._paused.discard(node)
         evidence = await self._processes[node].kill()
         await self.control.forget(node)
         return evidence
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Ask a node to end with SIGTERM; kill it when it does not within STOP_TIMEOUT_S."""
+        """Stop a node with SIGTERM; kill it if it has not exited within STOP_TIMEOUT_S."""
         process = self._processes[node]
         pid = process.pid
         await self.resume(node)
@@ -261,19 +262,19 @@ class Cluster:
         return Evidence(f"{node} serves{again} as pid {process.pid}", True)
 
     def expect_failure(self, node: NodeId, expected: bool = True) -> None:
-        """The node may end by itself from now on (its disk is full), or may not any more."""
+        """Set whether the node is expected to exit on its own, as it does when its disk is full."""
         self._processes[node].expect_end(expected)
 
     async def wait_for_failure(self, node: NodeId) -> None:
-        """Wait until a node has ended by itself, at most FAILURE_TIMEOUT_S."""
+        """Wait until a node has exited on its own, for at most FAILURE_TIMEOUT_S."""
         await self._processes[node].wait_for_end(FAILURE_TIMEOUT_S)
 
     def has_failed(self, node: NodeId) -> Evidence:
-        """Return whether the node ended by itself because a write was refused."""
+        """Return evidence of whether the node exited because a disk write failed."""
         return self._processes[node].ended_by(EXIT_SYSTEM)
 
     def wipe(self, node: NodeId) -> Evidence:
-        """Delete the store of a node that is down; its events stay."""
+        """Delete the store of a node that is down, keeping its event log."""
         assert self._processes[node].pid is None, "a running node's store is not taken away"
         path = self.spec.folder / node / STORE_FILE
         size = path.stat().st_size if path.exists() else 0
@@ -282,7 +283,7 @@ class Cluster:
         return Evidence(f"the store of {node} ({size} bytes) is gone", size > 0)
 
     async def pause(self, node: NodeId) -> Evidence:
-        """Stop a node in its tracks with SIGSTOP; its connections stay open."""
+        """Pause a node with SIGSTOP; its connections stay open."""
         if self._processes[node].pid is not None:
             self._paused.add(node)
         return await self._processes[node].pause()
@@ -293,12 +294,12 @@ class Cluster:
         self._paused.discard(node)
         return await self._processes[node].resume()
 
-    # The end.
+    # Shutdown.
 
     async def stop_all(self) -> None:
-        """Stop every node and give the ports back. May be called again, and after a failed start.
+        """Stop every node and release the ports. Idempotent, and safe after a failed start.
 
-        Paused nodes are continued first. Bounded: who has not ended after STOP_TIMEOUT_S is killed.
+        Paused nodes are resumed first. A node that has not exited after STOP_TIMEOUT_S is killed.
         """
         for process in self._processes.values():
             process.expect_end()
@@ -334,13 +335,13 @@ class Cluster:
 def what_is_missing(
     nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.StatusResponse]
 ) -> str:
-    """Return why the cluster does not serve its clients yet, or in full again; "" when it does."""
+    """Return why the cluster is not fully serving, or "" if it is."""
     members = tuple(nodes)
     statuses = {node: answer.status for node, answer in found.items()}
     if missing := not_serving(members, statuses):
         return missing
-    # The first messages to a node that is not reached yet would be lost. A leaderless node serves
-    # all the same, it believes that all others are alive.
+    # The first messages to a node that is not connected yet would be lost. A leaderless node
+    # reports that it serves regardless, because it assumes that all other nodes are alive.
     for node in members:
         for link in found[node].host.links:
             if link.peer in members and not link.connected:

@@ -1,8 +1,8 @@
 """Faults on the links of a cluster of processes.
 
-Nodes enforce and count the faults between them. Those between clients and nodes are enforced here,
-since the clients are ours: a request that is cut off is not sent, an answer that is cut off is
-thrown away, and the client waits until its attempt times out, as on a real network.
+Nodes enforce and count the faults on links between nodes. Faults between clients and nodes are
+enforced here, in the clients' process: a blocked request is not sent, a blocked response is
+discarded, and the client waits until its attempt times out, as on a real network.
 """
 
 import asyncio
@@ -24,7 +24,7 @@ from replication.v1 import control_pb2, event_pb2
 
 
 class Nodes(Protocol):
-    """What carries attempts: ``client.grpc_client.Pipelines``, or the drivers of a database."""
+    """Transport for attempts: ``client.grpc_client.Pipelines``, or a database's drivers."""
 
     def submit(self, attempt: Attempt, sink: Sink) -> bool:
         """Begin the attempt; False when its node is not connected and nothing was sent."""
@@ -36,11 +36,11 @@ class ClientLinks:
     def __init__(self, nodes: Nodes, timers: Timers, rng: Random) -> None:
         self.nodes = nodes
         self.clock = timers
-        self.gates: dict[tuple[str, str], Gate] = {}  # of links on which there ever was a fault
+        self.gates: dict[tuple[str, str], Gate] = {}  # only for links that have had a fault
         self._rng = rng
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Put exactly these rules in force."""
+        """Replace the active rules with ``rules``."""
         faults = by_link(rules, "source", "destination")
         for link in faults:
             self.gates.setdefault(link, Gate(self._rng))
@@ -48,12 +48,12 @@ class ClientLinks:
             gate.fault = faults.get(link)
 
     def connect(self, client: str, sink: Sink) -> "ClientLink":
-        """Return the way of ``client`` to the nodes; results go to ``sink``."""
+        """Return the link from ``client`` to the nodes; results go to ``sink``."""
         return ClientLink(self, client, sink)
 
 
 class ClientLink:
-    """One client's way to all nodes and back."""
+    """One client's link to all nodes, with faults applied in both directions."""
 
     def __init__(self, links: ClientLinks, client: str, sink: Sink) -> None:
         self._links = links
@@ -91,26 +91,26 @@ class ClientLink:
 class LinkFaults:
     """The faults on links between nodes of one cluster.
 
-    A rule of total loss is enforced at both ends, so that it holds for a node that was just started
-    and for messages on their way. Other rules are enforced at their source alone: half the messages
-    are to be lost, not three quarters.
+    A rule with total loss is enforced at both ends, so that it also covers a node that has just
+    started and messages in flight. Other rules are enforced only at the source: applying 50 % loss
+    at both ends would drop 75 % of the messages.
     """
 
     def __init__(self, cluster: Cluster) -> None:
         self._cluster = cluster
-        self._faults: dict[NodeId, list[event_pb2.LinkFault]] = {}  # as they are to be
-        self._told: dict[NodeId, list[event_pb2.LinkFault] | None] = {}  # None: not known
+        self._faults: dict[NodeId, list[event_pb2.LinkFault]] = {}  # desired state
+        self._told: dict[NodeId, list[event_pb2.LinkFault] | None] = {}  # applied; None: unknown
         self._lock = asyncio.Lock()
 
     async def set_rules(self, rules: Sequence[LinkRule]) -> None:
-        """Put exactly these rules in force; returns when every node that is up enforces them."""
+        """Replace the active rules; return once every node that is up enforces them."""
         async with self._lock:
             self._faults = faults_by_node(rules, self._cluster.spec.everybody)
             up = [node for node in self._cluster.spec.everybody if self._cluster.is_up(node)]
             await even_if_one_fails(self._tell(node) for node in up)
 
     async def renew(self, node: NodeId, *, started: bool) -> None:
-        """Bring a node up to date that was paused, or down and is now ``started``."""
+        """Send the current faults to a node that was resumed, or restarted if ``started``."""
         async with self._lock:
             if started:
                 self._told.pop(node, None)
@@ -121,7 +121,7 @@ class LinkFaults:
         faults = self._faults.get(node, [])
         if faults == self._told.get(node, []):
             return
-        # A call that times out may take effect all the same, when a paused node goes on.
+        # A call that times out may still take effect when a paused node resumes.
         self._told[node] = None
         try:
             request = control_pb2.SetLinkFaultsRequest(faults=faults)
@@ -129,7 +129,7 @@ class LinkFaults:
         except ControlFailed:
             if self._cluster.is_up(node):
                 raise
-            # It was killed or paused meanwhile, and gets its faults when it is brought back.
+            # The node was killed or paused during the call; ``renew`` sends its faults later.
         else:
             self._told[node] = faults
 
@@ -137,14 +137,14 @@ class LinkFaults:
 def faults_by_node(
     rules: Iterable[LinkRule], nodes: Sequence[NodeId]
 ) -> dict[NodeId, list[event_pb2.LinkFault]]:
-    """Return the faults that each node is to enforce; those of clients' links are left out."""
-    found: dict[NodeId, list[event_pb2.LinkFault]] = {node: [] for node in nodes}
+    """Return the faults that each node must enforce, excluding those on client links."""
+    faults: dict[NodeId, list[event_pb2.LinkFault]] = {node: [] for node in nodes}
     for rule in rules:
-        if rule.source in found and rule.destination in found:
-            found[rule.source].append(_fault(rule, rule.destination, inbound=False))
+        if rule.source in faults and rule.destination in faults:
+            faults[rule.source].append(_fault(rule, rule.destination, inbound=False))
             if rule.loss >= 1:
-                found[rule.destination].append(_fault(rule, rule.source, inbound=True))
-    return found
+                faults[rule.destination].append(_fault(rule, rule.source, inbound=True))
+    return faults
 
 
 def _fault(rule: LinkRule, peer: str, *, inbound: bool) -> event_pb2.LinkFault:

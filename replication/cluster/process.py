@@ -1,6 +1,7 @@
-"""One node process: started, watched, paused, killed, each with evidence of what became of it.
+"""Starts, monitors, pauses and kills one node process, with evidence of each outcome.
 
-Nodes are forked by a process that has imported everything they need (``replication.host.zygote``).
+Nodes are forked from a zygote, a process that has already imported everything they need
+(``replication.host.zygote``).
 """
 
 import asyncio
@@ -27,40 +28,40 @@ from replication.host.config import (
 from replication.host.pidfd import send_signal
 from replication.system import Evidence, NodeFailed
 
-END_TIMEOUT_S = 1.0  # a zygote ends at once, and its nodes with it
+END_TIMEOUT_S = 1.0  # a zygote and its nodes normally exit immediately
 
 
 class ForkRefused(ReplicationError):
-    """There is no new process; says why."""
+    """The zygote could not fork a node; the message gives the reason."""
 
 
 @dataclass(eq=False, slots=True)
 class Child:
-    """A process that the zygote has forked, from its start to its end."""
+    """A process forked by the zygote."""
 
     pid: int
     pidfd: int
-    stdin: int  # its end of file tells the process that its launcher is gone
-    stdout: int  # of the process; reading does not block
+    stdin: int  # EOF on it signals to the process that its launcher is gone
+    stdout: int  # non-blocking read end of the process's stdout
     exited: asyncio.Future[int]  # the exit code, as ``subprocess`` gives it
     ready: asyncio.Future[str]  # the address at which the node serves
     output: bytes = b""
-    asked: bool = False  # whether its end is wanted
+    asked: bool = False  # whether its exit is expected
 
     def send(self, number: signal.Signals) -> None:
-        """Send a signal, if the process has not ended. It cannot hit another one."""
+        """Send a signal unless the process has exited. The pidfd makes this safe from PID reuse."""
         with contextlib.suppress(ProcessLookupError):
             send_signal(self.pidfd, number)
 
     def close(self) -> None:
-        """Let go of the descriptors, after the end."""
+        """Close the descriptors after the process has exited."""
         for descriptor in (self.pidfd, self.stdin, self.stdout):
             os.close(descriptor)
 
 
 @dataclass(slots=True)
 class _Asked:
-    """A fork that was asked for and not answered yet."""
+    """A pending fork request."""
 
     answer: asyncio.Future[Child]
     stdin: int
@@ -68,7 +69,7 @@ class _Asked:
 
 
 class Zygote:
-    """Starts nodes quickly. All methods belong to the thread of one loop, but ``close``."""
+    """Forks nodes for fast startup. Call all methods but ``close`` on the event loop's thread."""
 
     def __init__(self, backend: str, folder: Path) -> None:
         """``backend`` is module:attribute; the nodes have their folders below ``folder``."""
@@ -87,7 +88,7 @@ class Zygote:
                 stdout=subprocess.DEVNULL,
                 pass_fds=[descriptor],
                 env=child_environment(),
-                # Ctrl-C in the terminal is for the runner, which then ends the nodes in order.
+                # Ctrl-C must reach only the runner, which then shuts the nodes down cleanly.
                 start_new_session=True,
             )
         self._socket.setblocking(False)
@@ -116,15 +117,15 @@ class Zygote:
                 socket.send_fds(self._socket, [node.encode()], [stdin, stdout, stderr])
             except OSError as error:
                 raise ForkRefused(f"the process that starts nodes has ended: {error}") from None
-            asked = _Asked(self._loop.create_future(), own_stdin, own_stdout)
-            self._asked.append(asked)
+            request = _Asked(self._loop.create_future(), own_stdin, own_stdout)
+            self._asked.append(request)
             ours.pop_all()
-        return await asked.answer
+        return await request.answer
 
     def close(self) -> None:
-        """End all that still runs, this moment, and wait for it. Needs no running loop."""
-        loop_lives = not self._loop.is_closed()
-        if loop_lives:
+        """Kill the zygote and its nodes now, and wait for its exit. Needs no running loop."""
+        loop_open = not self._loop.is_closed()
+        if loop_open:
             self._loop.remove_reader(self._socket.fileno())
         self._socket.close()
         try:
@@ -132,18 +133,18 @@ class Zygote:
         except subprocess.TimeoutExpired:
             self._process.kill()
             self._process.wait()
-        if loop_lives:
+        if loop_open:
             self._hung_up()
 
     def _listen(self) -> None:
         try:
-            said, descriptors, _, _ = socket.recv_fds(self._socket, ZYGOTE_MESSAGE_MAX, 1)
+            message, descriptors, _, _ = socket.recv_fds(self._socket, ZYGOTE_MESSAGE_MAX, 1)
         except BlockingIOError:
             return
         except OSError:
-            said = b""
-        word, _, rest = said.decode().partition(" ")
-        match word:
+            message = b""
+        kind, _, rest = message.decode().partition(" ")
+        match kind:
             case "forked":
                 self._forked(int(rest), descriptors[0])
             case "refused":
@@ -156,29 +157,29 @@ class Zygote:
                 self._hung_up()
 
     def _forked(self, pid: int, pidfd: int) -> None:
-        asked = self._asked.popleft()
+        request = self._asked.popleft()
         exited, ready = self._loop.create_future(), self._loop.create_future()
-        child = Child(pid, pidfd, asked.stdin, asked.stdout, exited, ready)
+        child = Child(pid, pidfd, request.stdin, request.stdout, exited, ready)
         self._children[pid] = child
-        if asked.answer.cancelled():
+        if request.answer.cancelled():
             child.send(signal.SIGKILL)
             child.exited.add_done_callback(lambda _: child.close())
         else:
-            asked.answer.set_result(child)
+            request.answer.set_result(child)
 
     def _refused(self, words: str) -> None:
-        asked = self._asked.popleft()
-        os.close(asked.stdin)
-        os.close(asked.stdout)
-        if not asked.answer.cancelled():
-            asked.answer.set_exception(ForkRefused(words))
+        request = self._asked.popleft()
+        os.close(request.stdin)
+        os.close(request.stdout)
+        if not request.answer.cancelled():
+            request.answer.set_exception(ForkRefused(words))
 
     def _ended(self, child: Child, code: int) -> None:
         if not child.exited.done():
             child.exited.set_result(code)
 
     def _hung_up(self) -> None:
-        """There is no zygote any more, and so no node."""
+        """Handle the zygote's exit: mark its nodes as killed and fail pending fork requests."""
         children, self._children = self._children, {}
         for child in children.values():
             self._ended(child, -signal.SIGKILL)
@@ -187,10 +188,10 @@ class Zygote:
 
 
 def child_environment() -> Mapping[str, str]:
-    """Return the environment of a child: it finds the same modules as this process.
+    """Return an environment in which a child process finds the same modules as this one.
 
-    A backend may live anywhere on this process's path. What belongs to the interpreter's own
-    installation is found without being told.
+    A backend may be anywhere on ``sys.path``. Paths inside the interpreter's installation are left
+    out, since the child finds them anyway.
     """
     own = (sys.prefix, sys.base_prefix)
     paths = [path for path in sys.path if path and not path.startswith(own)]
@@ -211,19 +212,19 @@ _EXIT_WORDS = {
 
 
 class NodeProcess:
-    """The process of one node, at most one at a time. All methods belong to the loop's thread."""
+    """One node's process, at most one at a time. Call all methods on the event loop's thread."""
 
     def __init__(
         self, node: str, folder: Path, ended: Callable[["NodeProcess", int], None]
     ) -> None:
-        """Make it, without starting anything; ``folder`` is the node's own.
+        """Create the handle without starting a process; ``folder`` is the node's folder.
 
-        ``ended`` is called with the exit code when the process ends without being asked to.
+        ``ended`` is called with the exit code when the process exits unexpectedly.
         """
         self.node = node
         self.folder = folder
-        self.lives = 0  # how often it was started
-        self.last_code: int | None = None  # with which the last life ended
+        self.lives = 0  # number of starts
+        self.last_code: int | None = None  # exit code of the most recent process
         self._ended = ended
         self._child: Child | None = None
 
@@ -239,7 +240,7 @@ class NodeProcess:
     async def spawn(self, zygote: Zygote) -> None:
         """Start the process from the node's folder; ``ready`` waits for it.
 
-        Raises NodeFailed when there is no process.
+        Raises NodeFailed if the fork fails.
         """
         assert self._child is None, f"{self.node} runs already"
         try:
@@ -258,20 +259,20 @@ class NodeProcess:
             async with asyncio.timeout(timeout_s):
                 return await asyncio.shield(self._child.ready)
         except TimeoutError:
-            words = f"{self.node} did not serve within {timeout_s:g} s; see {self.log}"
-            raise NodeFailed(self.node, words) from None
+            message = f"{self.node} did not serve within {timeout_s:g} s; see {self.log}"
+            raise NodeFailed(self.node, message) from None
 
     async def kill(self) -> Evidence:
-        """End it with SIGKILL and reap it."""
+        """Kill the process with SIGKILL and reap it."""
         pid = self.pid
         code = await self.end(signal.SIGKILL)
         if code is None:
             return Evidence(f"{self.node} was not running", False)
-        words = f"{self.node} (pid {pid}) ended by {_exit_words(code)}"
-        return Evidence(words, code == -signal.SIGKILL)
+        message = f"{self.node} (pid {pid}) ended by {_exit_words(code)}"
+        return Evidence(message, code == -signal.SIGKILL)
 
     async def end(self, number: signal.Signals) -> int | None:
-        """Send a signal that ends it and return its exit code; None when nothing runs."""
+        """Send a terminating signal and return the exit code; None if no process is running."""
         child = self._child
         if child is None:
             return None
@@ -280,12 +281,12 @@ class NodeProcess:
         return await asyncio.shield(child.exited)
 
     async def wait_for_end(self, timeout_s: float) -> None:
-        """Wait until nothing runs, or until the time is over."""
+        """Wait until the process has exited or the timeout expires."""
         if self._child is not None:
             await asyncio.wait((self._child.exited,), timeout=timeout_s)
 
     async def pause(self) -> Evidence:
-        """Stop it with SIGSTOP, and read from /proc that it stands still."""
+        """Pause the process with SIGSTOP, and confirm in /proc that it is stopped."""
         return await self._change(signal.SIGSTOP, "T", "stopped")
 
     async def resume(self) -> Evidence:
@@ -311,16 +312,16 @@ class NodeProcess:
             self._child.send(number)
 
     def expect_end(self, expected: bool = True) -> None:
-        """From now on the end of this process is no surprise, or is one again."""
+        """Set whether an exit of the process is expected, and so not reported as a failure."""
         if self._child is not None:
             self._child.asked = expected
 
     def ended_by(self, wanted: int) -> Evidence:
-        """Return how the last life ended; shown when it was with the exit code ``wanted``."""
+        """Return evidence of the last exit; it is ``shown`` if the exit code was ``wanted``."""
         if self.pid is not None or self.last_code is None:
             return Evidence(f"{self.node} (pid {self.pid}) went on", False)
-        words = f"{self.node} ended by {_exit_words(self.last_code)}"
-        return Evidence(words, self.last_code == wanted)
+        message = f"{self.node} ended by {_exit_words(self.last_code)}"
+        return Evidence(message, self.last_code == wanted)
 
     def _read(self, child: Child) -> None:
         try:
@@ -328,10 +329,10 @@ class NodeProcess:
         except BlockingIOError:
             return
         child.output += data
-        line, found, _ = child.output.partition(b"\n")
-        if not data or found:
+        line, newline, _ = child.output.partition(b"\n")
+        if not data or newline:
             asyncio.get_running_loop().remove_reader(child.stdout)
-        if not found:
+        if not newline:
             return
         parsed = parse_ready_line(line.decode(errors="replace"))
         if parsed is None:
@@ -355,17 +356,17 @@ class NodeProcess:
             child.ready.exception()  # mark it as seen, or asyncio warns
 
     def words_of_end(self, code: int) -> str:
-        """Return a sentence on how it ended, with the last lines of its log."""
+        """Return a message that describes the exit, with the last lines of the node's log."""
         try:
             tail = self.log.read_text(errors="replace").splitlines()[-LOG_TAIL_LINES:]
         except OSError:
             tail = []
-        said = "".join(f"\n    {line}" for line in tail)
-        return f"node {self.node} ended by {_exit_words(code)}; see {self.log}{said}"
+        excerpt = "".join(f"\n    {line}" for line in tail)
+        return f"node {self.node} ended by {_exit_words(code)}; see {self.log}{excerpt}"
 
 
 def process_stat(pid: int) -> list[str]:
-    """Return what proc(5) tells of a process, from its state on; nothing when it is gone."""
+    """Return the fields of /proc/PID/stat from the state on; empty if the process is gone."""
     try:
         stat = Path(f"/proc/{pid}/stat").read_text()
     except OSError:

@@ -1,7 +1,7 @@
 """A cluster of node processes as a ``replication.system.System``, for one side of a run.
 
-It also collects what the nodes leave for the history (counters, events, delays), and measures the
-machine: how fast its disk syncs, and how long processes waited for a core.
+It also collects the nodes' counters, events and delays for the history, and measures the machine:
+disk sync latency, and how long processes waited for a core.
 """
 
 import asyncio
@@ -43,9 +43,9 @@ SYNC_SECONDS_MAX = 0.5
 
 
 class Ledger:
-    """The last status seen of every life of every node: counters start anew with each process.
+    """The last status of every process of every node, since counters reset on each restart.
 
-    A node that is killed takes along what it counted since it was last asked.
+    Counts since the last status poll are lost when a node is killed.
     """
 
     def __init__(self) -> None:
@@ -60,7 +60,7 @@ class Ledger:
             yield from ((node, link) for link in answer.host.links)
 
     def struck(self, verb: str) -> dict[Link, int]:
-        """Return how many messages were ``verb`` on each link between nodes."""
+        """Return the counter ``verb``, such as "dropped", for each link between nodes."""
         counts: Counter[Link] = Counter()
         for node, link in self._links():
             if verb == "dropped":
@@ -80,14 +80,14 @@ class Ledger:
         return totals
 
     def cpu_seconds(self) -> dict[NodeId, float]:
-        """Return the CPU time of each node, all its lives together."""
+        """Return the CPU time of each node, summed over its restarts."""
         seconds: dict[NodeId, float] = {}
         for (node, _), answer in self._lives.items():
             seconds[node] = round(seconds.get(node, 0.0) + answer.host.cpu_seconds, 3)
         return dict(sorted(seconds.items()))
 
     def counters(self) -> dict[NodeId, dict[str, int]]:
-        """Return the counters of each node's core, all its lives together, and of its disk."""
+        """Return each node's protocol and host counters, summed over its restarts."""
         totals: dict[NodeId, Counter[str]] = {}
         for (node, _), answer in sorted(self._lives.items()):
             counts = totals.setdefault(node, Counter())
@@ -98,53 +98,53 @@ class Ledger:
 
 
 async def read_probes(control: Control, nodes: Iterable[NodeId]) -> list[peer_pb2.Probe]:
-    """Return the probes that came to these nodes.
+    """Return the latency probes that these nodes received.
 
-    Those that came to a node before it was killed are lost: enough others are left.
+    Probes that a node received before it was killed are lost; enough others remain.
     """
-    found: list[peer_pb2.Probe] = []
+    probes: list[peer_pb2.Probe] = []
     for node in nodes:
         with suppress(ControlFailed):
-            found += (await control.ask(node, control_pb2.ListProbesRequest())).probes
-    return found
+            probes += (await control.ask(node, control_pb2.ListProbesRequest())).probes
+    return probes
 
 
 def measure_fdatasync(folder: Path) -> tuple[int, int]:
-    """Return p50 and p99 of an append of 200 bytes and its fdatasync in ``folder``, nanoseconds.
+    """Return p50 and p99, in nanoseconds, of a 200-byte append plus fdatasync in ``folder``.
 
-    A report must say how fast the disk was: some flush in 0.1 ms, some in 10.
+    A report must state the disk's speed: some disks flush in 0.1 ms, others in 10 ms.
     """
     path = folder / "fdatasync.tmp"
     descriptor = os.open(path, os.O_WRONLY | os.O_CREAT | os.O_TRUNC | os.O_CLOEXEC, 0o600)
-    taken: list[int] = []
+    durations_ns: list[int] = []
     data = bytes(SYNC_BYTES)
     try:
         begin = time.monotonic()
-        while len(taken) < SYNC_COUNT and time.monotonic() - begin < SYNC_SECONDS_MAX:
+        while len(durations_ns) < SYNC_COUNT and time.monotonic() - begin < SYNC_SECONDS_MAX:
             start = time.monotonic_ns()
             os.write(descriptor, data)
             os.fdatasync(descriptor)
-            taken.append(time.monotonic_ns() - start)
+            durations_ns.append(time.monotonic_ns() - start)
     finally:
         os.close(descriptor)
         path.unlink()
-    taken.sort()
-    return taken[len(taken) // 2], taken[int(len(taken) * 0.99)]
+    durations_ns.sort()
+    return durations_ns[len(durations_ns) // 2], durations_ns[int(len(durations_ns) * 0.99)]
 
 
 def read_events(folder: Path, nodes: Iterable[NodeId], zero_ns: int) -> list[NodeEvent]:
-    """Return the events that all nodes have left, in order of time.
+    """Return the events that the nodes have logged, sorted by time.
 
-    Their clock is the kernel's monotonic one, as ours: ``zero_ns`` of it is time 0. A line that a
-    kill cut short is left out.
+    Nodes use the kernel's monotonic clock, as this process does; ``zero_ns`` on it is time 0. A
+    line that was truncated by a kill is skipped.
     """
     paths = [folder / node / EVENTS_FILE for node in nodes]
-    found = (events_in(path.read_bytes(), zero_ns) for path in paths if path.exists())
-    return sorted(chain.from_iterable(found), key=lambda event: event.time_ns)
+    events_by_node = (events_in(path.read_bytes(), zero_ns) for path in paths if path.exists())
+    return sorted(chain.from_iterable(events_by_node), key=lambda event: event.time_ns)
 
 
 def events_in(lines: bytes, zero_ns: int) -> Iterator[NodeEvent]:
-    """Yield the events in a piece of one node's file."""
+    """Yield the events in a chunk of one node's event log."""
     for line in lines.splitlines():
         try:
             fields = json.loads(line)
@@ -167,16 +167,16 @@ CONNECT_TIMEOUT_S = 10.0
 
 
 def refuse(plan: Plan) -> None:
-    """Raise ConfigError if the nodes can't be processes of this machine."""
+    """Raise ConfigError if the plan's nodes can't run as processes on this machine."""
     refuse_other_systems()
     if len(plan.nodes) > PROCESSES_MAX:
-        words = f"{len(plan.nodes):,} nodes are too many processes, expected at most"
-        room = f"{PROCESSES_MAX}; replication simulate has room for {NODES_MAX:,}"
-        raise ConfigError([f"{plan.name}: {words} {room}"])
+        problem = f"{len(plan.nodes):,} nodes are too many processes, expected at most"
+        limits = f"{PROCESSES_MAX}; replication simulate has room for {NODES_MAX:,}"
+        raise ConfigError([f"{plan.name}: {problem} {limits}"])
 
 
 class Processes:
-    """One process a node on this machine, in ``folder``. Needs a running loop from the start."""
+    """One local process per node, in ``folder``. Must be created inside a running event loop."""
 
     simulated = False
 
@@ -197,7 +197,7 @@ class Processes:
             progress=True,
         )
         cluster = self._cluster = Cluster(self._spec)
-        # To these a run has nothing to add.
+        # These are delegated to the cluster unchanged.
         self.failures, self.failed = cluster.surprises, cluster.surprised
         self.is_running, self.is_up = cluster.is_running, cluster.is_up
         self.kill, self.terminate, self.pause = cluster.kill, cluster.terminate, cluster.pause
@@ -219,7 +219,7 @@ class Processes:
     def _control(self) -> Control:
         return self._cluster.control
 
-    # Life.
+    # Lifecycle.
 
     async def start(self) -> None:
         """Start all members and connect to them; raise NodeFailed when they do not serve."""
@@ -256,7 +256,7 @@ class Processes:
     # Nodes.
 
     async def start_node(self, node: NodeId) -> Evidence:
-        """Start a node that is down; the faults of its machine apply to it."""
+        """Start a node that is down, and reapply its link, clock and disk faults."""
         evidence = await self._cluster.start_node(node)
         await self._renew(node, started=True)
         return evidence
@@ -267,15 +267,15 @@ class Processes:
             lost = await self._control.ask(node, control_pb2.LosePowerRequest(torn=torn))
         except NoAnswer as error:
             return [Evidence(str(error), False), await self.kill(node)]
-        kept = f", {lost.kept_bytes} of it left" if torn else ""
-        words = f"{node} lost {lost.lost_bytes} bytes that were not synced{kept}"
-        return [Evidence(words, True), await self.kill(node)]
+        torn_note = f", {lost.kept_bytes} of it left" if torn else ""
+        message = f"{node} lost {lost.lost_bytes} bytes that were not synced{torn_note}"
+        return [Evidence(message, True), await self.kill(node)]
 
     async def wipe(self, node: NodeId) -> Evidence:
         return self._cluster.wipe(node)
 
     async def resume(self, node: NodeId) -> Evidence:
-        """Let a node go on with SIGCONT, and bring its faults up to date."""
+        """Resume a node with SIGCONT, and bring its faults up to date."""
         evidence = await self._cluster.resume(node)
         if self.is_up(node):
             await self._renew(node, started=False)
@@ -293,7 +293,7 @@ class Processes:
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
         nodes = frozenset(self._spec.everybody)
         self._client_rules = [
-            each for each in rules if not nodes.issuperset((each.source, each.destination))
+            rule for rule in rules if not nodes.issuperset((rule.source, rule.destination))
         ]
         if self._clients is not None:
             self._clients.set_rules(self._client_rules)
@@ -301,7 +301,7 @@ class Processes:
         return ()
 
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
-        """Return how many messages were ``verb`` on each link, by what both of its ends say."""
+        """Return the counter ``verb`` for each link, combining the counts of both ends."""
         await self.statuses([node for node in self._spec.everybody if self.is_up(node)])
         counted = self._ledger.struck(verb)
         if self._clients is not None:
@@ -311,13 +311,14 @@ class Processes:
     async def set_clock(self, node: NodeId, fault: ClockFault) -> tuple[int, int]:
         self._clocks[node] = fault
         request = control_pb2.SetClockFaultRequest(**asdict(fault))
-        seen = await self._control.ask(node, request)
-        return seen.wall_error_before_ns, seen.wall_error_ns
+        response = await self._control.ask(node, request)
+        return response.wall_error_before_ns, response.wall_error_ns
 
     async def set_disk(self, node: NodeId, state: DiskState) -> DiskCounts:
-        """Replace the disk fault of a node; while its disk is full, its end is expected.
+        """Replace the disk fault of a node; while its disk is full, the node is expected to exit.
 
-        A node that has begun to end of it has ended on return: only then can it be started again.
+        If a write has already failed, wait for the exit, so that the node can be restarted on
+        return.
         """
         was_full = node in self._disks and self._disks[node].full
         self._disks[node] = state
@@ -327,26 +328,26 @@ class Processes:
             self._cluster.expect_failure(node)
         request = control_pb2.SetDiskFaultRequest(**asdict(state))
         try:
-            seen = await self._control.ask(node, request)
+            response = await self._control.ask(node, request)
         except NoAnswer:
             if was_full and self.is_up(node):
                 await self._cluster.wait_for_failure(node)
             raise
-        if seen.refused_write:
+        if response.refused_write:
             await self._cluster.wait_for_failure(node)
         elif not state.full:
             self._cluster.expect_failure(node, False)
-        return DiskCounts(seen.syncs_slowed, seen.syncs_stalled)
+        return DiskCounts(response.syncs_slowed, response.syncs_stalled)
 
-    # Looking.
+    # Monitoring.
 
     async def statuses(
         self, nodes: Iterable[NodeId], timeout_s: float = 1.0
     ) -> dict[NodeId, control_pb2.NodeStatus]:
-        """Return the statuses of nodes, and keep their counters."""
-        found = await self._control.statuses(nodes, timeout_s)
-        self._ledger.note(found)
-        return {node: answer.status for node, answer in found.items()}
+        """Return the statuses of nodes, and record their counters."""
+        responses = await self._control.statuses(nodes, timeout_s)
+        self._ledger.note(responses)
+        return {node: answer.status for node, answer in responses.items()}
 
     async def contents(self, node: NodeId) -> Sequence[control_pb2.KeyContents]:
         return await self._control.contents(node)
@@ -355,7 +356,7 @@ class Processes:
         await self._waiting.watch_load(until_ns + self.clock.zero_ns)
 
     def account(self) -> Account:
-        fast, slow = self._sync_ns or (None, None)
+        p50_ns, p99_ns = self._sync_ns or (None, None)
         return Account(
             events=read_events(self._spec.folder, self._spec.everybody, self.clock.zero_ns),
             links=self._ledger.link_totals(),
@@ -365,11 +366,11 @@ class Processes:
             delays=self._delays,
             progress=read_progress(self._spec.folder, self._spec.everybody, self.clock.zero_ns),
             machine=self._waiting.report(),
-            sync_ns_p50=fast,
-            sync_ns_p99=slow,
+            sync_ns_p50=p50_ns,
+            sync_ns_p99=p99_ns,
         )
 
-    # Work.
+    # Workload.
 
     def connect(self, client: str, sink: Sink) -> ClientLink:
         assert self._clients is not None, "the cluster was started"

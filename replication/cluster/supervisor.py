@@ -1,9 +1,9 @@
 """The process that owns a detached cluster.
 
-It is started as ``python -m replication.cluster.supervisor NAME FOLDER``, says ``UP`` on its
-standard output once the cluster serves and its state file is written, and stops all nodes on
-SIGTERM. A node that ends is told of in the log and stays down: people who start a cluster by hand
-may well want to kill some of it. On SIGHUP it starts all that are down.
+It is started as ``python -m replication.cluster.supervisor NAME FOLDER``, prints ``UP`` on stdout
+once the cluster serves and its state file is written, and stops all nodes on SIGTERM. A node that
+exits is logged and stays down, since the user may have killed it on purpose. On SIGHUP the
+supervisor starts all nodes that are down.
 """
 
 import asyncio
@@ -26,13 +26,13 @@ log = logging.getLogger("replication.cluster")
 async def supervise(name: str, spec: ClusterSpec) -> None:
     """Run the cluster until SIGTERM or SIGINT."""
     loop = asyncio.get_running_loop()
-    told = asyncio.Event()
+    stop_requested = asyncio.Event()
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, told.set)
-    wanted = asyncio.Event()
-    loop.add_signal_handler(signal.SIGHUP, wanted.set)
-    starting = asyncio.create_task(_start_and_tell(name, spec, told, wanted))
-    await told.wait()
+        loop.add_signal_handler(number, stop_requested.set)
+    restart_requested = asyncio.Event()
+    loop.add_signal_handler(signal.SIGHUP, restart_requested.set)
+    starting = asyncio.create_task(_start_and_tell(name, spec, stop_requested, restart_requested))
+    await stop_requested.wait()
     starting.cancel()
     await asyncio.wait((starting,))
     if not starting.cancelled():
@@ -59,8 +59,8 @@ async def _tell_of_ends(cluster: Cluster) -> None:
     while True:
         await cluster.surprised.wait()
         cluster.surprised.clear()
-        for surprise in cluster.surprises:
-            log.warning("node=%s detail=%r", surprise.node, str(surprise))
+        for failure in cluster.surprises:
+            log.warning("node=%s detail=%r", failure.node, str(failure))
         cluster.surprises.clear()
 
 
@@ -69,12 +69,12 @@ async def _start_again(name: str, cluster: Cluster, wanted: asyncio.Event) -> No
     while True:
         await wanted.wait()
         wanted.clear()
-        # One that was just killed may not have been heard of yet.
+        # The exit of a node that was just killed may not have been reported yet.
         dead = [node for node, pid in cluster.pids().items() if process_state(pid) in "XZ"]
         await even_if_one_fails(map(cluster.kill, dead))
         down = [node for node in cluster.spec.nodes if not cluster.is_running(node)]
-        found = await asyncio.gather(*map(cluster.start_node, down), return_exceptions=True)
-        for node, result in zip(down, found, strict=True):
+        results = await asyncio.gather(*map(cluster.start_node, down), return_exceptions=True)
+        for node, result in zip(down, results, strict=True):
             if isinstance(result, Evidence):
                 log.info("node=%s detail=%r", node, result.words)
             elif isinstance(result, NodeFailed):
@@ -104,16 +104,16 @@ def _write_state(name: str, cluster: Cluster, starts: int = 0) -> None:
 
 
 def _say_up() -> None:
-    """Report to the starting process, and close the pipe to it."""
+    """Report readiness to the parent process, and close the pipe to it."""
     os.write(sys.stdout.fileno(), UP_LINE)
-    nowhere = os.open(os.devnull, os.O_WRONLY)
-    os.dup2(nowhere, sys.stdout.fileno())
-    os.close(nowhere)
+    devnull = os.open(os.devnull, os.O_WRONLY)
+    os.dup2(devnull, sys.stdout.fileno())
+    os.close(devnull)
 
 
 def main() -> int:
-    """Be the supervisor; return the exit code."""
-    os.setsid()  # Ctrl-C in the terminal that it was started from is not for it
+    """Run the supervisor; return the exit code."""
+    os.setsid()  # detach from the terminal, so that Ctrl-C there doesn't reach this process
     logging.basicConfig(level=logging.INFO, format="%(asctime)s %(name)s %(message)s")
     name, folder = sys.argv[1:]
     try:

@@ -1,8 +1,8 @@
-"""The clock of a run on real nodes: many moments on one kernel timer.
+"""The clock of a run on real nodes: many timers multiplexed onto one kernel timer.
 
-asyncio rounds its timers up to whole milliseconds and uvloop to the nearest one; a load that is
-compared at 1 ms needs better, and spinning would eat one of two cores. A timerfd (Linux) wakes the
-loop within about a tenth of a millisecond. Python has no binding before 3.13, hence ctypes.
+asyncio rounds its timers up to whole milliseconds and uvloop to the nearest one. Comparing
+latencies of about 1 ms needs more precision, and busy-waiting would use up one of two cores. A
+timerfd (Linux) wakes the loop within about 0.1 ms. Python has no binding before 3.13, hence ctypes.
 """
 
 import asyncio
@@ -18,8 +18,8 @@ _TFD_FLAGS = os.O_NONBLOCK | os.O_CLOEXEC
 _TFD_TIMER_ABSTIME = 1
 LEAD_IN_NS = 20_000_000
 
-# PyDLL keeps the interpreter lock: these calls take a microsecond, getting the lock back from one
-# of gRPC's threads may take many.
+# PyDLL keeps the GIL: these calls take a microsecond, while reacquiring the GIL from one of gRPC's
+# threads may take much longer.
 _libc = ctypes.PyDLL(None, use_errno=True)
 
 
@@ -32,17 +32,19 @@ class _Itimerspec(ctypes.Structure):
 
 
 class Timers:
-    """A ``replication.system.Clock``: time 0 is when it was made. Belongs to one running loop.
+    """A ``replication.system.Clock`` whose time 0 is its creation. Bound to one running loop.
 
-    A moment cannot be taken back: whoever set it finds, when it comes, that nothing is to be done.
+    Timers cannot be cancelled: a callback must check whether it still has anything to do.
     """
 
     def __init__(self) -> None:
         self.zero_ns = time.monotonic_ns()  # all processes of a machine share that clock
         self._zero_unix_ns = time.time_ns()
         self._heap: list[tuple[int, int, Callable[[], None]]] = []
-        self._count = 0  # keeps moments of the same time in the order in which they were set
-        self._armed_ns = 0  # what the kernel timer is set to; 0: nothing
+        self._count = (
+            0  # tie-breaker: timers with the same deadline fire in the order they were set
+        )
+        self._armed_ns = 0  # deadline of the kernel timer; 0 if disarmed
         self._spec = _Itimerspec()
         self._descriptor = _libc.timerfd_create(time.CLOCK_MONOTONIC, _TFD_FLAGS)
         if self._descriptor < 0:
@@ -54,7 +56,7 @@ class Timers:
         return time.monotonic_ns() - self.zero_ns
 
     def soon_ns(self) -> int:
-        """Return a moment after the last preparations for a load."""
+        """Return a start time for the workload that leaves time for the last preparations."""
         return self.now_ns() + LEAD_IN_NS
 
     def unix_ns(self) -> int:

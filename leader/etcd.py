@@ -1,6 +1,6 @@
-"""etcd: Raft, as Kubernetes uses it. Any member takes an operation and forwards it.
+"""etcd: the Raft store used by Kubernetes. Any member accepts an operation and forwards it.
 
-https://etcd.io/docs/v3.5/learning/api_guarantees/ says what it promises.
+Guarantees: https://etcd.io/docs/v3.5/learning/api_guarantees/
 """
 
 import shlex
@@ -23,9 +23,9 @@ if TYPE_CHECKING:
     import grpc
 
 CLIENT_PORT, PEER_PORT = 2379, 2380
-FRAME_HEADER_BYTES, ANSWERS = 9, (0, 1)  # of HTTP/2: types DATA and HEADERS
+FRAME_HEADER_BYTES, ANSWERS = 9, (0, 1)  # HTTP/2: header size; frame types DATA and HEADERS
 NOT_SENT = "failed to connect to all addresses"  # gRPC's message when there was no connection
-# What members say of a request beyond --max-request-bytes, and their gRPC of one far beyond it.
+# Errors for an oversized request: from etcd above --max-request-bytes, from its gRPC far above it.
 TOO_LARGE = ("etcdserver: request is too large", "grpc: received message larger than max")
 
 
@@ -39,7 +39,7 @@ class EtcdSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what etcd would refuse when it starts."""
+        """Yield a message for each setting that etcd would reject at startup."""
         if self.heartbeat_ns < MILLISECOND_NS:
             yield f"heartbeat is {self.heartbeat_ns} ns, expected at least 1ms"
         if self.election_timeout_ns < 5 * self.heartbeat_ns:
@@ -49,7 +49,7 @@ class EtcdSettings:
 
 
 class Etcd(Engine):
-    """One etcd member per node, each with a connection from us."""
+    """etcd adapter: one member per node, with one gRPC channel to each."""
 
     package = Package(
         programs=("etcd",),
@@ -70,8 +70,8 @@ class Etcd(Engine):
     def __init__(self, settings: EtcdSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._channels: dict[str, grpc.aio.Channel] = {}
-        self._names: dict[int, str] = {}  # names of members by etcd's numbers
-        self._tokens: dict[str, str] = {}  # with which a member knows us
+        self._names: dict[int, str] = {}  # node names by etcd member id
+        self._tokens: dict[str, str] = {}  # auth tokens by node
 
     @classmethod
     def synced(cls, settings: EtcdSettings) -> Synced:
@@ -80,8 +80,8 @@ class Etcd(Engine):
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         peers = {
-            each.node: f"http://{each.address}:{each.port(PEER_PORT)}"
-            for each in self.hosts.values()
+            member.node: f"http://{member.address}:{member.port(PEER_PORT)}"
+            for member in self.hosts.values()
         }
         flags = {
             "name": host.node,
@@ -103,13 +103,13 @@ class Etcd(Engine):
         yield "election-timeout", seconds(self.settings.election_timeout_ns), "1 s"
 
     async def connect(self, host: Host) -> None:
-        # A fresh channel: the old one would wait before it tries again.
+        # Open a new channel: the old one would wait out its reconnect backoff.
         if host.node in self._channels:
             await self._channels.pop(host.node).close()
         options = [
             ("grpc.enable_retries", 0),
             ("grpc.use_local_subchannel_pool", 1),
-            ("grpc.max_receive_message_length", -1),  # any, as in etcd's own client
+            ("grpc.max_receive_message_length", -1),  # unlimited, as in etcd's own client
         ]
         target = f"{host.binds}:{host.port(CLIENT_PORT)}"
         self._channels[host.node] = self._channel(target, options)
@@ -118,7 +118,7 @@ class Etcd(Engine):
         await self.status(host)
 
     async def _log_in(self, host: Host, user: str, password: str) -> None:
-        """Have a member know us. It forgets that when it ends.
+        """Get an auth token from a member. The token becomes invalid when the member stops.
 
         https://etcd.io/docs/v3.5/learning/design-auth-v3/
         """
@@ -126,19 +126,19 @@ class Etcd(Engine):
 
         self._tokens.pop(host.node, None)
         login = etcd_pb2.EtcdAuthenticateRequest(name=user, password=password)
-        answer = etcd_pb2.EtcdAuthenticateResponse
+        response_type = etcd_pb2.EtcdAuthenticateResponse
         try:
-            known = await self._call(host, "Auth/Authenticate", login, answer)
+            response = await self._call(host, "Auth/Authenticate", login, response_type)
         except grpc.aio.AioRpcError as error:
             raise ConnectionError(error.details()) from None
-        self._tokens[host.node] = known.token
+        self._tokens[host.node] = response.token
 
     def _channel(self, target: str, options: Any) -> "grpc.aio.Channel":
         import grpc
 
         if self.site is None or self.site.tls is None:
             return grpc.aio.insecure_channel(target, options=options)
-        files = (Path(each).read_bytes() if each else None for each in self.site.tls.files)
+        files = (Path(path).read_bytes() if path else None for path in self.site.tls.files)
         return grpc.aio.secure_channel(target, grpc.ssl_channel_credentials(*files), options)
 
     async def close(self) -> None:
@@ -157,17 +157,18 @@ class Etcd(Engine):
         try:
             return await call(request, metadata=(("token", token),) if token else None)
         except grpc.aio.AioRpcError as error:
-            # etcd itself also says UNAVAILABLE about operations that it may have done.
-            words = error.details() or ""
-            if NOT_SENT in words:
-                raise Unreachable(host.node) from ConnectionError(words)
-            if words.startswith(TOO_LARGE):
-                raise InvalidRequest(words) from None
+            # etcd also returns UNAVAILABLE for operations that may have taken effect, so only the
+            # message shows that a request was not sent.
+            details = error.details() or ""
+            if NOT_SENT in details:
+                raise Unreachable(host.node) from ConnectionError(details)
+            if details.startswith(TOO_LARGE):
+                raise InvalidRequest(details) from None
             raise
 
     async def forget(self, host: Host, prefix: str) -> None:
-        ours = etcd_pb2.EtcdDeleteRangeRequest(key=prefix.encode(), range_end=_end(prefix))
-        await self._call(host, "KV/DeleteRange", ours, etcd_pb2.EtcdDeleteRangeResponse)
+        request = etcd_pb2.EtcdDeleteRangeRequest(key=prefix.encode(), range_end=_end(prefix))
+        await self._call(host, "KV/DeleteRange", request, etcd_pb2.EtcdDeleteRangeResponse)
 
     def how_to_forget(self, prefix: str) -> str:
         return f"etcdctl del --prefix {shlex.quote(prefix)}"
@@ -183,30 +184,32 @@ class Etcd(Engine):
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether there are headers or data (RFC 9113, section 6), or it speaks HTTP/1."""
-        place = 0
-        while place + FRAME_HEADER_BYTES <= len(said) and not said.startswith(b"HTTP/1"):
-            if said[place + 3] in ANSWERS:
+        """Return whether the bytes are HTTP/1 or have a HEADERS or DATA frame (RFC 9113 §6)."""
+        offset = 0
+        while offset + FRAME_HEADER_BYTES <= len(said) and not said.startswith(b"HTTP/1"):
+            if said[offset + 3] in ANSWERS:
                 return True
-            place += FRAME_HEADER_BYTES + int.from_bytes(said[place : place + 3])
+            offset += FRAME_HEADER_BYTES + int.from_bytes(said[offset : offset + 3])
         return said.startswith(b"HTTP/1")
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         request = etcd_pb2.EtcdStatusRequest()
-        seen = await self._call(host, "Maintenance/Status", request, etcd_pb2.EtcdStatusResponse)
-        self._names[seen.header.member_id] = host.node
-        leads = seen.leader == seen.header.member_id
+        response = await self._call(
+            host, "Maintenance/Status", request, etcd_pb2.EtcdStatusResponse
+        )
+        self._names[response.header.member_id] = host.node
+        is_leader = response.leader == response.header.member_id
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
-            serving=seen.leader != 0,
-            term=seen.raft_term,
-            leader=self._names.get(seen.leader, ""),
+            role=event_pb2.ROLE_LEADER if is_leader else event_pb2.ROLE_FOLLOWER,
+            serving=response.leader != 0,
+            term=response.raft_term,
+            leader=self._names.get(response.leader, ""),
         )
 
     async def _range(self, host: Host, **fields: Any) -> dict[str, Held]:
         request = etcd_pb2.EtcdRangeRequest(**fields)
-        found = await self._call(host, "KV/Range", request, etcd_pb2.EtcdRangeResponse)
-        return {each.key.decode(): Held(each.value.decode()) for each in found.kvs}
+        response = await self._call(host, "KV/Range", request, etcd_pb2.EtcdRangeResponse)
+        return {pair.key.decode(): Held(pair.value.decode()) for pair in response.kvs}
 
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
         return await self._range(
@@ -227,21 +230,21 @@ class Etcd(Engine):
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
         request = etcd_pb2.EtcdTransactionRequest()
-        for key, held in asked.checks.items():
+        for key, expected in asked.checks.items():
             compare = request.compare.add(key=key.encode(), version=0)
-            if held is not None:
-                compare.target, compare.value = etcd_pb2.ETCD_TARGET_VALUE, held.encode()
+            if expected is not None:
+                compare.target, compare.value = etcd_pb2.ETCD_TARGET_VALUE, expected.encode()
         for key in asked.reads:
-            one = etcd_pb2.EtcdRangeRequest(key=key.encode(), serializable=asked.local)
-            request.success.add(range=one)
+            get = etcd_pb2.EtcdRangeRequest(key=key.encode(), serializable=asked.local)
+            request.success.add(range=get)
         for key, text in asked.writes.items():
             put = etcd_pb2.EtcdPutRequest(key=key.encode(), value=text.encode())
             request.success.add(put=put)
-        done = await self._call(host, "KV/Txn", request, etcd_pb2.EtcdTransactionResponse)
-        if not done.succeeded:
+        response = await self._call(host, "KV/Txn", request, etcd_pb2.EtcdTransactionResponse)
+        if not response.succeeded:
             raise Conflict("a key holds another value")
-        found = [each.range.kvs for each in done.responses[: len(asked.reads)]]
-        return [Held(each[0].value.decode()) if each else None for each in found]
+        results = [result.range.kvs for result in response.responses[: len(asked.reads)]]
+        return [Held(pairs[0].value.decode()) if pairs else None for pairs in results]
 
 
 def _end(prefix: str) -> bytes:
@@ -251,7 +254,7 @@ def _end(prefix: str) -> bytes:
 
 
 def promises(settings: EtcdSettings, members: int) -> Promises:
-    """Return what etcd promises."""
+    """Return etcd's documented guarantees."""
     return Promises(
         "Reads and writes are linearizable, transactions strict serializable, and an acknowledged "
         "write survives the loss of any minority of the nodes.",

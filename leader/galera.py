@@ -1,6 +1,6 @@
-"""MariaDB Galera: every node takes writes, all are put in one order, and of two the first commits.
+"""MariaDB Galera: multi-leader, with totally ordered writes; the first committer wins.
 
-https://galeracluster.com/library/documentation/certification-based-replication.html says how.
+See https://galeracluster.com/library/documentation/certification-based-replication.html
 """
 
 import asyncio
@@ -31,17 +31,17 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 _T = TypeVar("_T")
 
 PORT = 3306
-GROUP_PORT, CATCH_UP_PORT = 4567, 4568  # of the nodes for one another
+GROUP_PORT, CATCH_UP_PORT = 4567, 4568  # group communication; incremental state transfer (IST)
 SECOND_NS = 1_000_000_000
-SECOND, NOT_PREPARED = (1213, 1205, 1020), 1047  # error numbers; these of who came second
-CONNECTIONS = 150  # to one node, which takes one more
-TOO_LARGE = 1406, 1153  # for its column, and for max_allowed_packet
+SECOND, NOT_PREPARED = (1213, 1205, 1020), 1047  # error codes: write conflicts; node not ready
+CONNECTIONS = 150  # per node; the server's default limit is one higher
+TOO_LARGE = 1406, 1153  # error codes: too large for the column; for max_allowed_packet
 SHIPPED = Isolation.REPEATABLE_READ
-# Of two transactions that change the same row the second one is said to be refused if they are on
-# different nodes, and not on one node, and serializable counts on one node only:
-# https://galeracluster.com/library/documentation/isolation-levels.html. Updates are lost between
-# nodes too, if the second one had read before the first one came, and writes after that:
-# https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
+# According to the documentation, the second of two transactions that change the same row is aborted
+# if they run on different nodes but not if they run on the same node, and serializable holds only
+# within one node: https://galeracluster.com/library/documentation/isolation-levels.html. Lost
+# updates also occur across nodes, if the second transaction reads before the first one is
+# replicated and writes afterwards: https://jepsen.io/blog/2026-03-16-mariadb-galera-cluster-12.1.2
 KEEPS = {
     Isolation.READ_COMMITTED: "read-committed",
     Isolation.REPEATABLE_READ: "read-atomic",
@@ -49,14 +49,14 @@ KEEPS = {
 }
 UPSERT = "INSERT INTO lab.store VALUES (%s, %s) ON DUPLICATE KEY UPDATE held = VALUES(held)"
 PROVIDER = "usr/lib/galera/libgalera_smm.so"
-LOOK_S, ANSWER_S = 0.1, 1.0  # how often a node that starts looks for others, and waits for each
+LOOK_S, ANSWER_S = 0.1, 1.0  # poll interval and timeout while a starting node looks for peers
 SYNCED_S = {0: 1, 1: 0, 2: 1}  # by innodb_flush_log_at_trx_commit
 FLUSHED = "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush_log_at_trx_commit"
 
 
 @dataclass(frozen=True, slots=True)
 class GaleraSettings:
-    """When a node is given up, and how much a node does for its clients."""
+    """Settings for failure detection, retries, read consistency, durability and isolation."""
 
     silence_ns: int = setting(SECOND_NS, "after which a node is suspected (evs.suspect_timeout)")
     retries: int = setting(
@@ -73,7 +73,7 @@ class GaleraSettings:
     isolation: Isolation = setting(SHIPPED, "level of its transactions (transaction_isolation)")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid setting."""
         if self.silence_ns < SECOND_NS // 2:
             yield "silence is too short, expected at least 500ms"
         if self.retries < 0:
@@ -82,7 +82,7 @@ class GaleraSettings:
             yield f"synced is {self.synced}, expected 0, 1 or 2"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return [
             "sync reads" if self.sync_reads else "no sync wait",
             f"suspect timeout {setting_duration(self.silence_ns)}",
@@ -90,7 +90,7 @@ class GaleraSettings:
 
 
 class Galera(Engine):
-    """One server a node."""
+    """Galera adapter: one MariaDB server per node."""
 
     package = Package(
         programs=("mariadbd", "mariadb-install-db", "rsync"),
@@ -106,18 +106,21 @@ class Galera(Engine):
     ports = GROUP_PORT, CATCH_UP_PORT
     doors = (PORT,)
     accepts = "user", "password_from", "tls", "tls.verify"
-    together = False  # the first one makes the cluster, the others get a copy of it
+    together = False  # the first node bootstraps the cluster; the others get a state transfer
 
     def __init__(self, settings: GaleraSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._connections = Connections(
-            self._open, lambda each: each.closed, lambda each: each.close(), most=CONNECTIONS
+            self._open,
+            lambda connection: connection.closed,
+            lambda connection: connection.close(),
+            most=CONNECTIONS,
         )
         self._transactions = OpenTransactions(self._perform)
         self.level = settings.isolation.told(SHIPPED)
-        self._founder = next(iter(hosts))  # who makes the cluster when it starts next, if anybody
-        self._given, self._renewals = "", 0  # the database of a program outside
-        # Up to which a node has everything that is about to start again.
+        self._founder = next(iter(hosts))  # the node that bootstraps at its next start; "" if none
+        self._given, self._renewals = "", 0  # an application's database, and the count so far
+        # Recovered replication position of each node that is about to restart.
         self._positions: dict[str, str] = {}
 
     @classmethod
@@ -136,44 +139,44 @@ class Galera(Engine):
     async def prepare(self, host: Host) -> None:
         data = host.folder / "data"
         if self._founder == host.node and not data.exists():
-            how = (
+            options = (
                 "--auth-root-authentication-method=normal",
                 "--skip-test-db",
                 "--skip-name-resolve",
             )
             paths = (f"--basedir={host.root}/usr", f"--datadir={data}")
-            await host.run(*not_root(), "mariadb-install-db", "--no-defaults", *paths, *how)
+            await host.run(*not_root(), "mariadb-install-db", "--no-defaults", *paths, *options)
             return
         position = await self._position(host)
-        if position is None:  # then the others send it everything
+        if position is None:  # start empty and get a full state transfer
             await asyncio.to_thread(shutil.rmtree, data, ignore_errors=True)
             data.mkdir()
         self._positions[host.node] = position or ""
         await self._find_others(host)
 
     async def _position(self, host: Host) -> str | None:
-        """Return up to where a node has everything; None if it has nothing that can be used.
+        """Return the node's recovered replication position; None if it has no usable data.
 
-        A copy that others have just sent it isn't synced: a power cut may take parts of it.
+        A state transfer that has just arrived is not synced, so a power loss may corrupt it.
         """
         if not (host.folder / "data" / "ibdata1").exists():
             return None
         recover = (*self._server(host), "--wsrep-recover")
         try:
-            told = await host.run("sh", "-c", 'exec "$@" 2>&1', "", *recover)
+            output = await host.run("sh", "-c", 'exec "$@" 2>&1', "", *recover)
         except CommandFailed:
             return None
-        found = re.findall(r"Recovered position: (\S+)", told)
-        return found[-1] if found else ""
+        positions = re.findall(r"Recovered position: (\S+)", output)
+        return positions[-1] if positions else ""
 
     async def _find_others(self, host: Host) -> None:
-        """Return when there is a cluster to join, or this node is to make it anew.
+        """Wait until there is a cluster to join, or this node is chosen to bootstrap it.
 
-        When all were down, an operator lets the one begin that has most of the data, and says in a
-        file that this is safe (https://mariadb.com/docs/galera-cluster/high-availability/
+        After a full outage, an operator bootstraps from the most advanced node and marks it as safe
+        to bootstrap in grastate.dat (https://mariadb.com/docs/galera-cluster/high-availability/
         understanding-quorum-monitoring-and-recovery).
         """
-        others = [each for each in self.hosts.values() if each is not host]
+        others = [member for member in self.hosts.values() if member is not host]
         while not any(await asyncio.gather(*map(self._answers, others))):
             if self._positions.keys() == self.hosts.keys() and self._newest() == host.node:
                 state = host.folder / "data" / "grastate.dat"
@@ -188,12 +191,12 @@ class Galera(Engine):
         try:
             async with asyncio.timeout(ANSWER_S):
                 await self.status(host)
-        except Exception:  # a driver's
+        except Exception:  # any driver error
             return False
         return True
 
     def _newest(self) -> str:
-        """Return the node that has most, once all have said how much that is."""
+        """Return the most advanced node. Requires the positions of all nodes."""
         return max(self.hosts, key=lambda node: int(self._positions[node].partition(":")[2] or -1))
 
     def _server(self, host: Host) -> list[str]:
@@ -204,20 +207,20 @@ class Galera(Engine):
             "ist.recv_addr": f"{host.address}:{host.port(CATCH_UP_PORT)}",
             "ist.recv_bind": f"{host.binds}:{host.port(CATCH_UP_PORT)}",
             "evs.suspect_timeout": f"PT{silence_s:g}S",
-            # With less time to agree on who is left, those who are left part too.
+            # With less time to agree on the new membership, the surviving nodes split up too.
             "evs.inactive_timeout": f"PT{5 * silence_s:g}S",
             "evs.install_timeout": f"PT{5 * silence_s:g}S",
             "evs.join_retrans_period": f"PT{silence_s / 5:g}S",
             "evs.inactive_check_period": f"PT{silence_s / 10:g}S",
             "evs.keepalive_period": f"PT{silence_s / 5:g}S",
         }
-        everybody = ",".join(map(_group_address, self.hosts.values()))
+        members = ",".join(map(_group_address, self.hosts.values()))
         flags = {
             "basedir": host.root / "usr",
             "lc-messages-dir": host.root / "usr/share/mysql",
             "plugin-dir": host.root / "usr/lib/mysql/plugin",
             "datadir": host.folder / "data",
-            "socket": "socket",  # in its data: a whole path may be too long for one
+            "socket": "socket",  # relative to datadir: an absolute path may be too long
             "pid-file": host.folder / "pid",
             "bind-address": host.binds,
             "port": host.port(PORT),
@@ -228,17 +231,19 @@ class Galera(Engine):
             "innodb-log-file-size": "8M",
             "wsrep-on": "ON",
             "wsrep-provider": host.root / PROVIDER,
-            "wsrep-provider-options": ";".join(f"{name}={each}" for name, each in provider.items()),
-            "wsrep-cluster-address": f"gcomm://{everybody}",
+            "wsrep-provider-options": ";".join(
+                f"{name}={value}" for name, value in provider.items()
+            ),
+            "wsrep-cluster-address": f"gcomm://{members}",
             "wsrep-node-address": _group_address(host),
             "wsrep-sst-method": "rsync",
-            "wsrep-sst-receive-address": host.binds,  # only who is in the group sends a copy there
+            "wsrep-sst-receive-address": host.binds,  # only a group member sends state there
             "wsrep-retry-autocommit": self.settings.retries,
             "wsrep-sync-wait": int(self.settings.sync_reads),
             "innodb-flush-log-at-trx-commit": self.settings.synced,
         }
-        written = [f"--{name}={value}" for name, value in flags.items()]
-        return [*not_root(), "mariadbd", "--no-defaults", "--skip-grant-tables", *written]
+        arguments = [f"--{name}={value}" for name, value in flags.items()]
+        return [*not_root(), "mariadbd", "--no-defaults", "--skip-grant-tables", *arguments]
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
         yield "evs.suspect_timeout", seconds(self.settings.silence_ns), "5 s"
@@ -249,10 +254,10 @@ class Galera(Engine):
         yield "innodb_buffer_pool_size", "16 MB", "128 MB"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        how = ["--wsrep-new-cluster"] if self._founder == host.node else []
+        options = ["--wsrep-new-cluster"] if self._founder == host.node else []
         if position := self._positions.get(host.node):
-            how.append(f"--wsrep-start-position={position}")
-        return [[*self._server(host), *how]]
+            options.append(f"--wsrep-start-position={position}")
+        return [[*self._server(host), *options]]
 
     async def connect(self, host: Host) -> None:
         self._connections.close(host.node)
@@ -272,8 +277,8 @@ class Galera(Engine):
             await self._ask(next(iter(self.hosts.values())), query)
 
     async def forget(self, host: Host, prefix: str) -> None:
-        ours = "DELETE FROM lab.store WHERE LEFT(name, %s) = %s"
-        await self._ask(host, ours, len(prefix.encode()), prefix)
+        query = "DELETE FROM lab.store WHERE LEFT(name, %s) = %s"
+        await self._ask(host, query, len(prefix.encode()), prefix)
 
     def how_to_forget(self, prefix: str) -> str:
         text = prefix.replace("\\", "\\\\").replace("'", "''")
@@ -283,11 +288,11 @@ class Galera(Engine):
         self._connections.close()
 
     async def _ask(self, host: Host, query: str, *values: object) -> tuple[list[Any], int]:
-        """Let a node do something; return the rows, and how many were changed."""
+        """Execute a query on a node; return the rows and the number of affected rows."""
         return await self._use(host, lambda connection: _execute(connection, query, *values))
 
     async def _use(self, host: Host, work: Callable[[Any], Coroutine[Any, Any, _T]]) -> _T:
-        """Do some work on a connection, and say what is known if it fails."""
+        """Run ``work`` on a pooled connection, and translate errors whose outcome is known."""
         from pymysql import MySQLError
 
         try:
@@ -339,7 +344,7 @@ class Galera(Engine):
         if old is None:
             try:
                 await self._ask(host, "INSERT INTO lab.store VALUES (%s, %s)", key, new)
-            except IntegrityError:  # there is one
+            except IntegrityError:  # the key exists
                 return False
             return True
         query = "UPDATE lab.store SET held = %s WHERE name = %s AND held = %s"
@@ -352,32 +357,32 @@ class Galera(Engine):
         """Read and write in one transaction, as an application does."""
 
         async def perform(connection: Any) -> Found:
-            level, places = (
+            level, placeholders = (
                 self.settings.isolation.words,
                 ", ".join(["''", *["%s"] * len(asked.reads)]),
             )
             await _execute(connection, f"SET TRANSACTION ISOLATION LEVEL {level}")
             await connection.begin()
             try:
-                query = f"SELECT name, held FROM lab.store WHERE name IN ({places})"
+                query = f"SELECT name, held FROM lab.store WHERE name IN ({placeholders})"
                 rows, _ = await _execute(connection, query, *asked.reads)
-                held = {name.decode(): Held(text) for name, text in rows}
-                found = [held.get(key) for key in asked.reads]
-                # In order of their keys, so that no two transactions wait for each other.
-                for key, text in sorted((await decide(found)).items()):
+                values = {name.decode(): Held(text) for name, text in rows}
+                results = [values.get(key) for key in asked.reads]
+                # Write in key order to avoid deadlocks.
+                for key, text in sorted((await decide(results)).items()):
                     await _execute(connection, UPSERT, key, text)
                 await connection.commit()
             except BaseException:
                 if not connection.closed:
                     await connection.rollback()
                 raise
-            return found
+            return results
 
         return await self._use(host, perform)
 
 
 async def _execute(connection: Any, query: str, *values: object) -> tuple[list[Any], int]:
-    """Return the rows, and how many were changed."""
+    """Execute a query; return the rows and the number of affected rows."""
     from pymysql import MySQLError
 
     async with connection.cursor() as cursor:
@@ -386,7 +391,7 @@ async def _execute(connection: Any, query: str, *values: object) -> tuple[list[A
         except MySQLError as error:
             if error.args[0] not in TOO_LARGE:
                 raise
-            connection.close()  # the node may have done so too
+            connection.close()  # the server may have closed it already
             raise InvalidRequest(error.args[1]) from None
         return list(await cursor.fetchall()), changed
 
@@ -396,7 +401,7 @@ def _group_address(host: Host) -> str:
 
 
 def promises(settings: GaleraSettings, members: int) -> Promises:
-    """Return what Galera says of itself."""
+    """Return Galera's guarantees with these settings."""
     fresh = "" if settings.sync_reads else " A read may be older than the last write."
     second = "repeated, and refused if it comes second again" if settings.retries else "refused"
     isolation = KEEPS[settings.isolation]

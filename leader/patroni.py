@@ -1,6 +1,6 @@
-"""PostgreSQL with Patroni: the primary leads for as long as it can say so in etcd.
+"""PostgreSQL with Patroni: the primary leads as long as it renews its leader key in etcd.
 
-https://patroni.readthedocs.io/en/latest/replication_modes.html says what it promises.
+Guarantees: https://patroni.readthedocs.io/en/latest/replication_modes.html
 """
 
 import json
@@ -18,30 +18,30 @@ from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import storage_pb2
 
 API_PORT = 8008
-PROMOTION_NS = 3 * SECOND_NS  # from the end of the leader's key until its successor takes writes
-USERS = {each: {"username": "lab"} for each in ("superuser", "replication", "rewind")}
+PROMOTION_NS = 3 * SECOND_NS  # from expiry of the leader key until the successor accepts writes
+USERS = {role: {"username": "lab"} for role in ("superuser", "replication", "rewind")}
 
 
 @dataclass(frozen=True, slots=True)
 class PatroniSettings:
-    """What Patroni is told; the defaults are its own, but for synchronous replication."""
+    """Patroni's settings, with its own defaults except that replication is synchronous."""
 
     sync: bool = setting(True, "whether a standby has to have a write before it is acknowledged")
     ttl_ns: int = setting(30 * SECOND_NS, "silence after which a primary is replaced")
     isolation: Isolation = setting(SHIPPED, ISOLATION)
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what Patroni would refuse."""
+        """Yield a message for each setting that Patroni would reject."""
         if self.ttl_ns < 20 * SECOND_NS:
             yield "ttl is too short, expected at least 20s"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return ["sync" if self.sync else "async", f"ttl {setting_duration(self.ttl_ns)}"]
 
 
 class Patroni(Server):
-    """A server, its Patroni and a member of etcd on each node."""
+    """Patroni adapter: each node runs PostgreSQL, Patroni and an etcd member."""
 
     package = replace(
         Postgresql.package,
@@ -53,10 +53,10 @@ class Patroni(Server):
         disk_mb=200,
         start_s=15,
     )
-    cannot = Etcd.cannot  # each node has a member of it
+    cannot = Etcd.cannot  # each node runs an etcd member
     failover = "Patroni promotes a standby."
     durable_with = "synchronous_mode"
-    ports = ()  # only a namespace ends its server with it
+    ports = ()  # needs namespaces: only they kill the server together with Patroni
 
     def __init__(self, settings: PatroniSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -81,7 +81,7 @@ class Patroni(Server):
             },
             "etcd3": {
                 "hosts": [
-                    f"{each.address}:{each.port(CLIENT_PORT)}" for each in self.hosts.values()
+                    f"{member.address}:{member.port(CLIENT_PORT)}" for member in self.hosts.values()
                 ]
             },
             "bootstrap": {
@@ -117,15 +117,15 @@ class Patroni(Server):
 
 
 def promises(settings: PatroniSettings, members: int) -> Promises:
-    """Return what Patroni says of itself."""
-    kept = (
+    """Return Patroni's documented guarantees."""
+    durability = (
         "An acknowledged write survives a failover."
         if settings.sync
         else "A failover loses the acknowledged writes that the new primary had not got."
     )
     isolation = KEEPS[settings.isolation]
     return Promises(
-        f"{kept} {KEPT[isolation]}",
+        f"{durability} {KEPT[isolation]}",
         one_order=True,
         durable=settings.sync,
         converges=True,

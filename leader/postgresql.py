@@ -1,7 +1,7 @@
-"""PostgreSQL: a primary that streams its log to standbys, and a monitor that promotes one of them.
+"""PostgreSQL: streaming replication from a primary, and a monitor that promotes a standby.
 
-https://www.postgresql.org/docs/15/warm-standby.html#SYNCHRONOUS-REPLICATION says what it promises.
-Who replaces a primary is an operator's matter: ``leader/postgresql_monitor.py`` is ours.
+Guarantees: https://www.postgresql.org/docs/15/warm-standby.html#SYNCHRONOUS-REPLICATION
+PostgreSQL leaves failover to the operator; here ``leader/postgresql_monitor.py`` performs it.
 """
 
 import asyncio
@@ -28,14 +28,14 @@ from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import storage_pb2
 
 SECOND_NS = 1_000_000_000
-LOOK_S = 0.1  # how often the monitor looks
-ANSWER_S = 1.0  # how long it waits for a node
-LAST_S = 5.0  # how long an answer counts: on a busy machine the next one may be late
-COPY_S = 30.0  # how long a node looks for a primary that it can copy
-TAIL = 10_000  # bytes at the end of a log: who can't follow says so again and again
+LOOK_S = 0.1  # poll interval of the monitor
+ANSWER_S = 1.0  # timeout for a node's response
+LAST_S = 5.0  # how long a node's status stays valid: on a busy machine the next one may be late
+COPY_S = 30.0  # how long a node keeps trying to take a base backup from the primary
+TAIL = 10_000  # bytes read from the end of a server log; a stuck standby keeps repeating its error
 ACCESS = "host all all all trust\nhost replication all all trust\n"
-# Of the settings below those that decide how soon standbys notice that a primary is gone, find the
-# next one, what they have by then, and what a write costs.
+# PostgreSQL's defaults for the overridden settings that affect how soon standbys detect a failed
+# primary and find the next one, how much data they have by then, and the cost of a write.
 SHIPPED = {
     "synchronous_standby_names": "",
     "synchronous_commit": "on",
@@ -49,7 +49,7 @@ ASYNCHRONOUS = "https://www.postgresql.org/docs/15/wal-async-commit.html"
 
 @dataclass(frozen=True, slots=True)
 class PostgresqlSettings:
-    """What an acknowledgement waits for, and when a primary counts as gone."""
+    """Settings for synchronous replication, failure detection, durability and isolation."""
 
     copies: int | None = setting(
         None, "standbys that a write waits for; by default 1 with 3 nodes, 2 with 5", 1
@@ -63,7 +63,7 @@ class PostgresqlSettings:
     isolation: Isolation = setting(isolated.SHIPPED, isolated.ISOLATION)
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid setting."""
         if not 0 <= self.waits_for(members) < members:
             yield f"copies is {self.copies}, expected 0 to {members - 1}"
         if self.failover_after_ns < SECOND_NS // 10:
@@ -74,7 +74,7 @@ class PostgresqlSettings:
         return members // 2 if self.copies is None else self.copies
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         standbys = self.waits_for(members) if self.synced else 0
         return [
             f"sync to {standbys} of {members - 1} standbys" if standbys else "async",
@@ -83,7 +83,7 @@ class PostgresqlSettings:
 
 
 class Postgresql(Server):
-    """One server a node, and our monitor."""
+    """PostgreSQL adapter: one server per node, with failover by the project's monitor."""
 
     package = Package(
         programs=("postgres", "initdb", "pg_basebackup"),
@@ -100,21 +100,21 @@ class Postgresql(Server):
     ports: ClassVar[Sequence[int]] = (PORT,)
     product = "PostgreSQL"
     durable_with = "synchronous_standby_names"
-    together = False  # standbys begin with a copy of the primary
+    together = False  # standbys start from a base backup of the primary
     copies_first = True
 
     def __init__(self, settings: PostgresqlSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._copies = settings.waits_for(len(hosts))
-        patience_s = settings.failover_after_ns / SECOND_NS
-        self._monitor = Monitor(next(iter(hosts)), len(hosts), self._copies, patience_s)
+        timeout_s = settings.failover_after_ns / SECOND_NS
+        self._monitor = Monitor(next(iter(hosts)), len(hosts), self._copies, timeout_s)
         self.failover = (
             "It leaves a failover to its operator, here a monitor of ours that promotes a standby "
-            f"{patience_s:g} s after most have lost the primary. It can't stop a primary that is "
+            f"{timeout_s:g} s after most have lost the primary. It can't stop a primary that is "
             "cut off, so reads there may be old."
         )
         self._formed = False
-        self._left_behind: set[str] = set()  # who begins anew when it starts
+        self._left_behind: set[str] = set()  # nodes to rebuild from a base backup at next start
 
     @classmethod
     def synced(cls, settings: PostgresqlSettings) -> Synced:
@@ -126,14 +126,14 @@ class Postgresql(Server):
         self._seen.pop(host.node, None)
         data = host.folder / "data"
         if self._leads(host) and not self._formed:
-            how = (
+            options = (
                 "--username=lab",
                 "--no-locale",
                 "--encoding=UTF8",
                 "--wal-segsize=1",
                 "--no-sync",
             )
-            await host.run(*not_root(), "initdb", "--pgdata", "data", *how)
+            await host.run(*not_root(), "initdb", "--pgdata", "data", *options)
             (data / "pg_hba.conf").write_text(ACCESS)
             with (data / "postgresql.conf").open("a") as file:
                 file.writelines(
@@ -144,57 +144,57 @@ class Postgresql(Server):
         self._follow(host, self._source(host))
 
     def _leads(self, host: Host) -> bool:
-        """Whether it is the one that is to lead."""
+        """Whether the monitor has designated this node as the primary."""
         return host.node == self._monitor.primary
 
     def _is_outdated(self, host: Host) -> bool:
-        """Whether what a node has is no use to a standby. A primary without files is one, too."""
+        """Whether the node needs a base backup: its data is missing or unusable for a standby."""
         data = host.folder / "data"
         if self._leads(host):
             return not data.exists()
         return host.node in self._left_behind or not (data / "standby.signal").exists()
 
     async def _copy(self, host: Host) -> None:
-        """Make a node a new standby as soon as it reaches the primary.
+        """Rebuild a node as a standby from a base backup, as soon as it reaches the primary.
 
-        So does the documentation (https://www.postgresql.org/docs/15/warm-standby-failover.html),
-        which has pg_rewind for clusters so large that this takes too long.
+        This follows https://www.postgresql.org/docs/15/warm-standby-failover.html, which suggests
+        pg_rewind for clusters so large that a base backup takes too long.
         """
         self._monitor.forget(host.node)
         data, copy = host.folder / "data", host.folder / "copy"
-        clock = asyncio.get_running_loop()
-        until_s = clock.time() + COPY_S
+        loop = asyncio.get_running_loop()
+        deadline_s = loop.time() + COPY_S
         while True:
             try:
                 await self._reach_primary(host)
                 await asyncio.to_thread(shutil.rmtree, copy, ignore_errors=True)
-                how = ("--pgdata", copy.name, "--checkpoint=fast", "--no-sync")
+                options = ("--pgdata", copy.name, "--checkpoint=fast", "--no-sync")
                 source = self._reaches(self.hosts[self._monitor.primary])
-                await host.run(*not_root(), "pg_basebackup", *source, *how)
+                await host.run(*not_root(), "pg_basebackup", *source, *options)
                 break
             except CommandFailed:
-                if not self._formed or clock.time() > until_s:
+                if not self._formed or loop.time() > deadline_s:
                     raise
                 await asyncio.sleep(LOOK_S)
-        # What it had stays until then: the primary may die while it is copied.
+        # Keep the old data until the backup is complete: the primary may crash during it.
         await asyncio.to_thread(shutil.rmtree, data, ignore_errors=True)
         copy.rename(data)
         (data / "standby.signal").touch()
         self._left_behind.discard(host.node)
 
     async def _reach_primary(self, host: Host) -> None:
-        """Raise CommandFailed unless the primary leads already and answers to this node."""
+        """Raise CommandFailed unless the primary is promoted and reachable from this node."""
         primary = self.hosts[self._monitor.primary]
         if primary.node not in self._seen or not self._seen[primary.node].leads:
             raise CommandFailed(f"{primary.node} does not lead yet")
         await host.run("pg_isready", *self._reaches(primary), "--timeout", "1")
 
     def _reaches(self, host: Host) -> tuple[str, ...]:
-        """Return how programs of PostgreSQL on other nodes are told where a server is."""
+        """Return the arguments with which PostgreSQL's tools on other nodes reach a server."""
         return "--host", host.address, "--port", str(host.port(PORT)), "--username", "lab"
 
     def _configuration(self) -> dict[str, object]:
-        waits = f"ANY {self._copies} ({', '.join(self.hosts)})" if self._copies else ""
+        standby_names = f"ANY {self._copies} ({', '.join(self.hosts)})" if self._copies else ""
         return {
             "unix_socket_directories": "",
             "max_connections": CONNECTIONS,
@@ -203,43 +203,43 @@ class Postgresql(Server):
             "wal_sender_timeout": "1s",
             "wal_receiver_timeout": "1s",
             "wal_retrieve_retry_interval": "100ms",
-            "synchronous_standby_names": waits,
+            "synchronous_standby_names": standby_names,
             "synchronous_commit": "on" if self.settings.synced else "off",
             "include": "follow.conf",
         }
 
     def changed(self) -> Iterable[tuple[str, object, object]]:
-        value = self._configuration()
-        for name, shipped in SHIPPED.items():
-            yield name, value[name], shipped
+        configuration = self._configuration()
+        for name, default in SHIPPED.items():
+            yield name, configuration[name], default
 
     def _source(self, host: Host) -> str:
-        """Return how a node is told to reach the primary; "" for the primary itself."""
+        """Return the node's primary_conninfo; "" for the primary itself."""
         if self._leads(host):
             return ""
         primary = self.hosts[self._monitor.primary]
-        where = f"host={primary.address} port={primary.port(PORT)}"
-        return f"{where} user=lab application_name={host.node}"
+        address = f"host={primary.address} port={primary.port(PORT)}"
+        return f"{address} user=lab application_name={host.node}"
 
     def _follow(self, host: Host, source: str) -> None:
-        """Write down whose log a node is to receive, should it be a standby."""
+        """Write the primary_conninfo that the node uses when it is a standby."""
         (host.folder / "data" / "follow.conf").write_text(f"primary_conninfo = '{source}'\n")
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        where = ("-h", host.binds, "-p", str(host.port(PORT)))
+        listen = ("-h", host.binds, "-p", str(host.port(PORT)))
         unsynced = () if host.synced else ("-F",)
-        return [[*not_root(), "postgres", "-D", "data", *where, *unsynced]]
+        return [[*not_root(), "postgres", "-D", "data", *listen, *unsynced]]
 
     async def form(self) -> None:
         await super().form()
         self._formed = True
 
-    # Failing over.
+    # Failover.
 
     async def _look(self, host: Host) -> Seen:
-        seen = await super()._look(host)
+        state = await super()._look(host)
         self._monitor.look(self._seen)
-        return seen
+        return state
 
     async def operate(self, restart: Restart) -> None:
         async with asyncio.TaskGroup() as renewals:
@@ -249,9 +249,9 @@ class Postgresql(Server):
                 now_s = asyncio.get_running_loop().time()
                 seen = {node: e for node, e in self._seen.items() if now_s < e.at_s + LAST_S}
                 lost = self._monitor.lost(now_s, seen)
-                if lost and (heir := self._monitor.heir(seen)):
-                    self._monitor.replace(heir)
-                    self._left_behind.clear()  # it may have what they lack
+                if lost and (successor := self._monitor.heir(seen)):
+                    self._monitor.replace(successor)
+                    self._left_behind.clear()  # the new primary may have the WAL that they lack
                     lost = set()
                 await asyncio.gather(
                     *(self._direct(node, seen[node], node in lost) for node in seen)
@@ -261,11 +261,12 @@ class Postgresql(Server):
                         renewing[node] = renewals.create_task(self._renew(node, restart))
 
     async def _direct(self, node: str, seen: Seen, is_lost: bool) -> None:
-        """Let a node do its part under the present primary."""
+        """Reconcile a node with the current primary: promote, repoint or mark for rebuild."""
         host = self.hosts[node]
-        # Who hasn't read all that it has yet would not say how long its log is.
+        # A standby that is detached before it has replayed its local WAL would never report its WAL
+        # position.
         source = "" if is_lost and seen.end is not None else self._source(host)
-        with contextlib.suppress(Exception):  # a driver's: then the next time
+        with contextlib.suppress(Exception):  # any driver error: retry in the next round
             async with asyncio.timeout(ANSWER_S):
                 if self._leads(host):
                     if not seen.leads:
@@ -279,8 +280,8 @@ class Postgresql(Server):
                     self._left_behind.add(node)
 
     async def _renew(self, node: str, restart: Restart) -> None:
-        """Let a node begin anew, once it reaches the primary."""
-        with contextlib.suppress(Exception):  # a driver's, or a fault has ended it meanwhile
+        """Restart a node, which rebuilds it as a standby, once it reaches the primary."""
+        with contextlib.suppress(Exception):  # a driver error, or a fault has killed the node
             async with asyncio.timeout(ANSWER_S):
                 await self._look(self.hosts[node])
             await self._reach_primary(self.hosts[node])
@@ -294,16 +295,16 @@ def _last_words(host: Host) -> str:
 
 
 def promises(settings: PostgresqlSettings, members: int) -> Promises:
-    """Return what PostgreSQL gives with these settings and our monitor."""
-    durable = settings.waits_for(members) > 0 and settings.synced  # else it waits for nobody
-    kept = (
+    """Return PostgreSQL's guarantees with these settings and the project's monitor."""
+    durable = settings.waits_for(members) > 0 and settings.synced  # else replication is async
+    durability = (
         "An acknowledged write survives a failover"
         if durable
         else "A failover loses the acknowledged writes that the new primary had not got"
     )
     isolation = isolated.KEEPS[settings.isolation]
     return Promises(
-        f"{kept}. A primary that is cut off goes on answering reads. {KEPT[isolation]}",
+        f"{durability}. A primary that is cut off goes on answering reads. {KEPT[isolation]}",
         one_order=True,
         durable=durable,
         synced=settings.synced,
@@ -318,7 +319,7 @@ def promises(settings: PostgresqlSettings, members: int) -> Promises:
 backend = Backend(
     name="postgresql",
     family=Family.LEADER,
-    title="PostgreSQL with our monitor",  # whose failovers decide what is lost or old
+    title="PostgreSQL with our monitor",  # data loss and stale reads depend on the monitor
     settings_type=PostgresqlSettings,
     summary=PostgresqlSettings.summary,
     consistencies=frozenset({storage_pb2.CONSISTENCY_LOCAL}),

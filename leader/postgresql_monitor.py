@@ -1,11 +1,12 @@
-"""Which PostgreSQL server leads, by what all of them say of themselves.
+"""Failover monitor for PostgreSQL: chooses the primary from the states that servers report.
 
-PostgreSQL itself does not decide it: https://www.postgresql.org/docs/15/warm-standby-failover.html.
-This monitor keeps every write that standbys had to confirm, whatever the old primary still does:
+PostgreSQL has no failover of its own: https://www.postgresql.org/docs/15/warm-standby-failover.html
+This monitor preserves every write that standbys had to confirm, whatever the old primary does:
 
-1. Standbys have lost the primary, most of the nodes and so many that one has each confirmed write.
-2. They are told to receive no log: those that are left are too few to confirm one more write.
-3. Whichever of them has the longest log leads. The others follow, or begin anew with a copy.
+1. Enough standbys lose the primary: a majority of the nodes, and so many that every confirmed write
+   is on at least one of them.
+2. These standbys are detached from it. The remaining ones are too few to confirm another write.
+3. The detached standby with the longest WAL is promoted. The others follow it or are rebuilt.
 """
 
 import re
@@ -13,8 +14,8 @@ from collections.abc import Mapping
 from dataclasses import dataclass
 
 TOLD = re.compile('parameter "primary_conninfo" changed|starting PostgreSQL')
-# What a standby says that has more than its primary had when that was promoted, or lacks what the
-# primary has removed since.
+# Log messages of a standby that is ahead of the point where its primary was promoted, or that needs
+# WAL which the primary has already removed.
 LEFT_BEHIND = re.compile(
     "before current recovery point|is not in this server's history|is behind recovery timeline"
     "|has already been removed"
@@ -23,48 +24,48 @@ LEFT_BEHIND = re.compile(
 
 @dataclass(frozen=True, slots=True)
 class Seen:
-    """What a node said of itself."""
+    """The replication state that a node reported."""
 
-    at_s: float  # when, by the clock of the event loop
+    at_s: float  # time of the report, on the event loop's clock
     leads: bool
-    timeline: int  # of its log: each primary begins another one
-    follows: str = ""  # the node whose log it receives
-    streams: bool = False  # whether it has caught up with the start of that log
-    source: str = ""  # how it is told to reach that node; "" for none
-    receives: bool = False  # whether it tries to, at least
-    end: int | None = None  # of its log, in bytes; None while it has not read all that it has
+    timeline: int  # WAL timeline; each promotion starts a new one
+    follows: str = ""  # the node whose WAL it receives
+    streams: bool = False  # whether its WAL receiver is streaming
+    source: str = ""  # its primary_conninfo; "" for none
+    receives: bool = False  # whether a WAL receiver is running, streaming or not
+    end: int | None = None  # WAL position in bytes; None until it has replayed its local WAL
 
 
 class Monitor:
-    """Decides when a standby takes the place of the primary, and which one."""
+    """Decides when to fail over, and which standby to promote."""
 
     def __init__(self, primary: str, members: int, copies: int, patience_s: float) -> None:
         """``copies`` is how many standbys a write waits for."""
         self.primary = primary
-        most = max(1, min(members // 2 + 1, members - 1))
-        # Fewer than ``copies`` standbys are left out: whatever was confirmed is on one of these.
-        self._enough = max(most, members - copies) if copies else most
+        majority = max(1, min(members // 2 + 1, members - 1))
+        # Fewer than ``copies`` standbys are left out, so every confirmed write is on one of these.
+        self._enough = max(majority, members - copies) if copies else majority
         self._patience_s = patience_s
-        self._followed: set[str] = set()  # who has received the log of this primary
-        self._lost_s: float | None = None  # since when enough of them do not
+        self._followed: set[str] = set()  # standbys that have streamed from this primary
+        self._lost_s: float | None = None  # since when enough of them have not been streaming
 
     def look(self, seen: Mapping[str, Seen]) -> None:
-        """Note who receives the log of the primary.
+        """Record which standbys stream from the primary.
 
-        At once, whoever looked: the primary may die before the next turn of the monitor.
+        Called on every status poll, since the primary may crash before the monitor's next round.
         """
         primary = seen.get(self.primary)
-        for node, each in seen.items():
-            if self._streams(each) and primary is not None and primary.timeline == each.timeline:
+        for node, state in seen.items():
+            if self._streams(state) and primary is not None and primary.timeline == state.timeline:
                 self._followed.add(node)
 
     def _streams(self, seen: Seen) -> bool:
         return seen.streams and seen.follows == self.primary
 
     def lost(self, now_s: float, seen: Mapping[str, Seen]) -> set[str]:
-        """Return the standbys without a primary once it is to be replaced, and nobody before that.
+        """Return the standbys that lost the primary if a failover is due, else an empty set.
 
-        Whoever still follows it is on its side of the network, and no use to the others.
+        A standby that still streams is on the primary's side of a partition and does not count.
         """
         self.look(seen)
         lost = {node for node in self._followed & seen.keys() if not self._streams(seen[node])}
@@ -76,25 +77,25 @@ class Monitor:
         return lost if due else set()
 
     def heir(self, seen: Mapping[str, Seen]) -> str | None:
-        """Return who is to lead, once enough standbys receive no log; None before that."""
-        ends = {
-            node: each.end
-            for node, each in seen.items()
+        """Return the standby to promote once enough standbys are detached; None until then."""
+        positions = {
+            node: state.end
+            for node, state in seen.items()
             if node in self._followed
-            and not (each.source or each.receives)
-            and each.end is not None
+            and not (state.source or state.receives)
+            and state.end is not None
         }
-        return max(ends, key=ends.__getitem__) if len(ends) >= self._enough else None
+        return max(positions, key=positions.__getitem__) if len(positions) >= self._enough else None
 
     def replace(self, primary: str) -> None:
-        """Begin anew with another primary."""
+        """Switch to a new primary and reset the failure detection."""
         self.primary, self._followed, self._lost_s = primary, set(), None
 
     def forget(self, node: str) -> None:
-        """Take a node for a new one: what it has confirmed is gone."""
+        """Treat a node as new: it has lost the writes that it confirmed."""
         self._followed.discard(node)
 
 
 def is_left_behind(said: str) -> bool:
-    """Whether a standby can never follow its primary, by the end of its own log."""
+    """Whether the tail of a standby's server log shows that it can never follow its primary."""
     return bool(LEFT_BEHIND.search(TOLD.split(said)[-1]))

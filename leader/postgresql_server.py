@@ -1,4 +1,4 @@
-"""A server of PostgreSQL as it is seen from outside, whoever fails over."""
+"""Client side of a PostgreSQL server, independent of the failover manager."""
 
 import asyncio
 import hashlib
@@ -14,14 +14,15 @@ from replication.errors import ConfigError, NotLeader
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 PORT = 5432
-WRITES, OTHERS = 250, 240  # connections of ours to one node
-CONNECTIONS = WRITES + OTHERS + 10  # that it takes
+WRITES, OTHERS = 250, 240  # connection pool sizes per node
+CONNECTIONS = WRITES + OTHERS + 10  # the server's max_connections
 HAS_DATABASE = "SELECT FROM pg_database WHERE datname = $1"
-ARRIVES_S, ARRIVED_POLL_S = 10.0, 0.01  # for a new database to be at the standbys too
-# What a standby has received counts from the start of a segment once it has restarted, and is null
-# until it has read all that it has (https://www.postgresql.org/docs/15/functions-admin.html, and
-# RequestXLogStreaming in PostgreSQL's walreceiverfuncs.c). Who may not look sees only that somebody
-# receives (https://www.postgresql.org/docs/15/monitoring-stats.html).
+ARRIVES_S, ARRIVED_POLL_S = 10.0, 0.01  # timeout and poll interval for a new database to replicate
+# After a restart, a standby's receive position counts from the start of a WAL segment, and is null
+# until the standby has replayed its local WAL
+# (https://www.postgresql.org/docs/15/functions-admin.html, and RequestXLogStreaming in PostgreSQL's
+# walreceiverfuncs.c). An unprivileged user sees only that a WAL receiver exists
+# (https://www.postgresql.org/docs/15/monitoring-stats.html).
 SEEN = """
 SELECT NOT pg_is_in_recovery() AS leads,
   CASE WHEN pg_is_in_recovery() THEN coalesce(received_tli, 0)
@@ -38,7 +39,7 @@ SELECT NOT pg_is_in_recovery() AS leads,
 FROM (SELECT) AS one LEFT JOIN pg_stat_wal_receiver ON true
 """
 
-# In a database that is not ours, our table has a schema of its own, for as long as we have keys.
+# In an attached database, the workload's table has its own schema, dropped once the table is empty.
 ROOM = "replication_lab"
 PATH = f'{ROOM}, "$user", public'
 HAS_TABLE = """
@@ -65,23 +66,24 @@ END $$
 
 
 class Server(Engine):
-    """What is the same whoever fails over: the connections, what a node shows, and the work."""
+    """Base of the PostgreSQL adapters: connections, node status and workload operations."""
 
     doors: ClassVar[Sequence[int]] = (PORT,)
     accepts: ClassVar[Collection[str]] = ("user", "password_from", "database", "tls", "tls.verify")
 
     loads = True
-    ends_by = signal.SIGINT  # without waiting for clients to leave
+    ends_by = signal.SIGINT  # fast shutdown, which doesn't wait for clients to disconnect
 
     def __init__(self, settings: Any, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
-        self._nodes = {f"{each.address} {each.port(PORT)}": each.node for each in hosts.values()}
-        is_closed, close = (lambda each: each.is_closed()), (lambda each: each.terminate())
-        # A write may wait for standbys as long as there are none. Reads and looks go on meanwhile.
+        self._nodes = {f"{host.address} {host.port(PORT)}": host.node for host in hosts.values()}
+        is_closed, close = (lambda conn: conn.is_closed()), (lambda conn: conn.terminate())
+        # Separate pools: writes block while no standby is available, but reads and status polls
+        # must continue.
         self._writes = Connections(self._open, is_closed, close, most=WRITES)
         self._others = Connections(self._open, is_closed, close, most=OTHERS)
         self._seen: dict[str, Seen] = {}
-        self._given, self._renewals = "", 0  # the database of a program outside
+        self._given, self._renewals = "", 0  # an application's database, and the count so far
         self._transactions = isolated.transactions(
             settings.isolation, self._writes, self._others, self._elsewhere
         )
@@ -90,11 +92,11 @@ class Server(Engine):
     async def _open(self, host: Host) -> Any:
         import asyncpg
 
-        there: dict[str, Any] = {"user": "lab", "database": "postgres", "ssl": False}
+        options: dict[str, Any] = {"user": "lab", "database": "postgres", "ssl": False}
         if self.site is not None:
-            there |= self.site.login()
-            there["server_settings"] = {"search_path": PATH}
-        return await asyncpg.connect(host=host.binds, port=host.port(PORT), **there)
+            options |= self.site.login()
+            options["server_settings"] = {"search_path": PATH}
+        return await asyncpg.connect(host=host.binds, port=host.port(PORT), **options)
 
     async def connect(self, host: Host) -> None:
         self._writes.close(host.node)
@@ -114,12 +116,12 @@ class Server(Engine):
             await self._ask(host, MAKE_ROOM, writes=True)
 
     async def forget(self, host: Host, prefix: str) -> None:
-        await self._writes.idle()  # a write that nobody waits for may still wait for standbys
+        await self._writes.idle()  # an abandoned write may still be waiting for standbys
         await self._ask(host, "DELETE FROM store WHERE starts_with(key, $1)", prefix, writes=True)
 
     def how_to_forget(self, prefix: str) -> str:
-        ours = f"DELETE FROM store WHERE starts_with(key, {_quoted(prefix)})"
-        return f"SET search_path = {PATH}; {ours}"
+        delete = f"DELETE FROM store WHERE starts_with(key, {_quoted(prefix)})"
+        return f"SET search_path = {PATH}; {delete}"
 
     async def move_out(self, host: Host) -> None:
         if (await self._look(host)).leads:
@@ -130,7 +132,7 @@ class Server(Engine):
         return f"postgresql://lab@{place}/{name or 'postgres'}"
 
     async def renew(self, host: Host, script: str) -> str:
-        """Make a database; with a script, it is a copy of one in which that was run."""
+        """Create a fresh database; with a script, clone a template that the script has set up."""
         template = "template1"
         if script:
             template = f"loaded_{hashlib.sha256(script.encode()).hexdigest()[:16]}"
@@ -141,20 +143,20 @@ class Server(Engine):
         self._renewals += 1
         self._given = f"test{self._renewals}"
         await self._ask(host, f'CREATE DATABASE "{self._given}" TEMPLATE "{template}"')
-        async with asyncio.timeout(ARRIVES_S):  # at the standbys too
-            for each in self.hosts.values():
-                while not await self._ask(each, HAS_DATABASE, self._given):  # noqa: ASYNC110
+        async with asyncio.timeout(ARRIVES_S):  # wait until the standbys have it too
+            for member in self.hosts.values():
+                while not await self._ask(member, HAS_DATABASE, self._given):  # noqa: ASYNC110
                     await asyncio.sleep(ARRIVED_POLL_S)
         return self._given
 
     async def _load(self, host: Host, name: str, script: str) -> None:
-        """Make a database in which a script was run, or none."""
+        """Create the database ``name`` from a script; if the script fails, it does not exist."""
         await self._ask(host, f'DROP DATABASE IF EXISTS "{name}_raw" WITH (FORCE)')
         await self._ask(host, f'CREATE DATABASE "{name}_raw"')
-        there = ("--host", host.binds, "--port", str(host.port(PORT)), "--username", "lab")
-        how = ("--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--file=-", f"{name}_raw")
+        server = ("--host", host.binds, "--port", str(host.port(PORT)), "--username", "lab")
+        options = ("--no-psqlrc", "--quiet", "--set=ON_ERROR_STOP=1", "--file=-", f"{name}_raw")
         try:
-            await host.run("psql", *there, *how, given=script)
+            await host.run("psql", *server, *options, given=script)
         except CommandFailed as error:
             raise ConfigError([f"load: {error}"]) from None
         await self._ask(host, f'ALTER DATABASE "{name}_raw" RENAME TO "{name}"')
@@ -164,43 +166,43 @@ class Server(Engine):
         self._others.close()
 
     async def _ask(self, host: Host, query: str, *values: object, writes: bool = False) -> Any:
-        """Let a node do something, and return the rows."""
+        """Execute a query on a node and return the rows."""
         import asyncpg
 
         connections = self._writes if writes else self._others
         try:
-            return await connections.use(host, lambda each: each.fetch(query, *values))
+            return await connections.use(host, lambda connection: connection.fetch(query, *values))
         except asyncpg.ReadOnlySQLTransactionError:
             raise self._elsewhere(host) from None
 
     def _elsewhere(self, host: Host) -> NotLeader:
-        """Return where a standby sends those who want the primary."""
-        seen = self._seen.get(host.node)
-        return NotLeader(seen.follows, seen.timeline) if seen else NotLeader("", 0)
+        """Return the error with which a standby redirects clients to the primary."""
+        state = self._seen.get(host.node)
+        return NotLeader(state.follows, state.timeline) if state else NotLeader("", 0)
 
     async def _look(self, host: Host) -> Seen:
-        told = dict((await self._ask(host, SEEN))[0])
-        told["follows"] = self._nodes.get(told["follows"], "")
-        seen = Seen(asyncio.get_running_loop().time(), **told)
-        self._seen[host.node] = seen
-        return seen
+        row = dict((await self._ask(host, SEEN))[0])
+        row["follows"] = self._nodes.get(row["follows"], "")
+        state = Seen(asyncio.get_running_loop().time(), **row)
+        self._seen[host.node] = state
+        return state
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
-        seen = await self._look(host)
-        newest = max((each.timeline for each in self._seen.values() if each.leads), default=0)
+        state = await self._look(host)
+        newest = max((other.timeline for other in self._seen.values() if other.leads), default=0)
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if seen.leads else event_pb2.ROLE_FOLLOWER,
-            # A former primary leads until it learns of the new one.
-            serving=seen.timeline == newest if seen.leads else seen.streams,
-            term=seen.timeline,
-            leader=host.node if seen.leads else seen.follows,
+            role=event_pb2.ROLE_LEADER if state.leads else event_pb2.ROLE_FOLLOWER,
+            # A former primary reports itself as leader until it learns of the new one.
+            serving=state.timeline == newest if state.leads else state.streams,
+            term=state.timeline,
+            leader=host.node if state.leads else state.follows,
         )
 
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
         query = "SELECT key, held FROM store WHERE starts_with(key, $1)"
         return {key: Held(text) for key, text in await self._ask(host, query, prefix)}
 
-    # Work.
+    # Workload.
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType

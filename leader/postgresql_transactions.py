@@ -1,7 +1,7 @@
-"""Transactions of PostgreSQL as an application has them: it reads, computes and writes.
+"""Interactive PostgreSQL transactions that read, compute and write, as an application does.
 
-What each level keeps: https://www.postgresql.org/docs/15/transaction-iso.html. Read committed, the
-default, lets two transactions read the same balance and both write what they made of it.
+Isolation levels: https://www.postgresql.org/docs/15/transaction-iso.html. Read committed, the
+default, allows lost updates: two transactions read the same balance and both overwrite it.
 """
 
 from collections.abc import Callable
@@ -34,35 +34,35 @@ def transactions(
     others: Connections,
     elsewhere: Callable[[Host], NotLeader],
 ) -> OpenTransactions:
-    """Return those of one cluster; ``elsewhere`` says where standbys send who wants to write."""
+    """Return a cluster's transaction runner; ``elsewhere`` builds a standby's redirect error."""
 
     async def perform(host: Host, asked: Transaction, decide: Decide) -> Found:
         import asyncpg
 
         async def run(connection: Any) -> Found:
-            # A driver's own transaction would go on believing in one that a standby has refused.
+            # The driver's transaction object would still count as open after a standby rejects it.
             await connection.execute(f"BEGIN ISOLATION LEVEL {level.words}")
             try:
                 standby, *columns = await connection.fetchrow(READ, asked.reads)
                 if standby and not asked.local:
                     raise elsewhere(host)
-                held = dict(zip(*(each or () for each in columns), strict=True))
-                found = [Held(held[key]) if key in held else None for key in asked.reads]
-                if texts := await decide(found):
-                    # In order of their keys, so that no two transactions wait for each other.
+                values = dict(zip(*(column or () for column in columns), strict=True))
+                results = [Held(values[key]) if key in values else None for key in asked.reads]
+                if texts := await decide(results):
+                    # Write in key order to avoid deadlocks.
                     await connection.execute(WRITE, *zip(*sorted(texts.items()), strict=True))
                 await connection.execute("COMMIT")
             except BaseException:
                 if not connection.is_closed():
                     await connection.execute("ROLLBACK")
                 raise
-            return found
+            return results
 
         try:
             return await (writes if asked.writes or asked.client else others).use(host, run)
         except (asyncpg.SerializationError, asyncpg.DeadlockDetectedError) as error:
             raise Conflict(str(error)) from None
-        except asyncpg.FeatureNotSupportedError as error:  # a standby has nothing serializable
+        except asyncpg.FeatureNotSupportedError as error:  # standbys don't support serializable
             raise (InvalidRequest(str(error)) if asked.local else elsewhere(host)) from None
 
     return OpenTransactions(perform)

@@ -1,7 +1,7 @@
-"""Redis: a master that acknowledges alone, and copies that follow; with Sentinel or as a Cluster.
+"""Redis: asynchronous master-replica replication, with Sentinel or as a Redis Cluster.
 
-https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/ and
-https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/ say what they promise.
+Guarantees: https://redis.io/docs/latest/operate/oss_and_stack/management/sentinel/ and
+https://redis.io/docs/latest/operate/oss_and_stack/reference/cluster-spec/
 """
 
 import asyncio
@@ -25,19 +25,19 @@ from replication.protocol import MILLISECOND_NS, Backend, Family, setting
 from replication.v1 import control_pb2, event_pb2
 
 TAG, SLOT = "{all}", 3894  # CLUSTER KEYSLOT {all}
-MEMBERS_MIN = 6  # of a cluster: three masters, since they vote, and a copy of each
+MEMBERS_MIN = 6  # for Redis Cluster: three masters, since only they vote, and one replica each
 FOLLOWS_POLL_S = 0.05
-PING_S = 1.0  # between questions of a Sentinel whether the master is there
-# A Sentinel connects to a master at most once in PING_S, also to one that was just promoted, and
-# looks ten times a second. Until then the new master counts as silent, while the votes against the
-# old one still stand (sentinel.c: sentinelReconnectInstance, sentinelResetMaster).
+PING_S = 1.0  # interval at which a Sentinel pings the master
+# A Sentinel connects to a master at most once per PING_S, even to a newly promoted one, and checks
+# ten times a second. Until it connects, the new master counts as unresponsive while the votes
+# against the old one still apply (sentinel.c: sentinelReconnectInstance, sentinelResetMaster).
 UNHEARD_NS = 1100 * MILLISECOND_NS
 HASTY = "With so short a timeout they may replace the new master too, and lose what it has taken."
 
 
 @dataclass(frozen=True, slots=True)
 class RedisSettings(ServerSettings):
-    """The same, and what becomes of a master that comes back."""
+    """Server settings for Sentinel, including how a restarted master rejoins."""
 
     down_after_ns: int = setting(
         1500 * MILLISECOND_NS,
@@ -52,17 +52,17 @@ class RedisSettings(ServerSettings):
 
 @dataclass(frozen=True, slots=True)
 class RedisClusterSettings(ServerSettings):
-    """The same; a cluster has three masters or more, and each a copy."""
+    """Server settings for Redis Cluster, which needs at least three masters with a replica each."""
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid setting."""
         yield from ServerSettings.problems(self, members)
         if members < MEMBERS_MIN:
             yield f"down_after is for {members} nodes, expected cluster.nodes = {MEMBERS_MIN}"
 
 
 class Redis(Server):
-    """A server and a Sentinel on each node. Clients ask the Sentinel beside them for the master."""
+    """A server and a Sentinel on each node. Clients ask that node's Sentinel for the master."""
 
     product = "Redis"
     doors = PORT, SENTINEL_PORT
@@ -71,10 +71,10 @@ class Redis(Server):
 
     def __init__(self, settings: RedisSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
-        self._masters: dict[str, tuple[str, int]] = {}  # as each Sentinel has it, and the epoch
-        # Somebody else's cluster may have none: then nobody replaces a master.
+        self._masters: dict[str, tuple[str, int]] = {}  # node -> (master, epoch) per its Sentinel
+        # An attached cluster may have no Sentinels, and then has no failover.
         self._has_sentinels = self.site is None or self.site.sentinels != {}
-        self._name = "all"  # of the master, for its Sentinels
+        self._name = "all"  # the master's name in the Sentinel configuration
         if settings.down_after_ns <= UNHEARD_NS:
             self.failover = f"{self.failover} {HASTY}"
 
@@ -83,15 +83,16 @@ class Redis(Server):
         return {} if host is master else {"replicaof": place(master)}
 
     def _master(self, starting: Host) -> Host:
-        """Return who leads, as the Sentinels of the others have it.
+        """Return the master according to the other nodes' Sentinels.
 
-        In doubt it is the one whose own Sentinel says so: whoever runs a failover is late.
+        Within an epoch, prefer a node whose own Sentinel names it as master, because the Sentinel
+        that runs a failover updates its view late.
         """
-        others = {node: told for node, told in self._masters.items() if node != starting.node}
+        others = {node: view for node, view in self._masters.items() if node != starting.node}
         _, _, master = max(
             (
-                (epoch, node == told, told)
-                for node, (told, epoch) in (others or self._masters).items()
+                (epoch, node == reported, reported)
+                for node, (reported, epoch) in (others or self._masters).items()
             ),
             default=(0, False, ""),
         )
@@ -101,17 +102,17 @@ class Redis(Server):
         await super().prepare(host)
         file = host.folder / "sentinel.conf"
         if not file.exists():
-            listens = {
+            options = {
                 "port": host.port(SENTINEL_PORT),
                 "bind": host.binds,
                 "protected-mode": "no",
                 "sentinel announce-ip": host.address,
             }
-            file.write_text(lines(listens))
-            if self._masters:  # it had one before
-                with file.open("a") as more:
-                    more.write(f"sentinel monitor all {self._monitored(host)}\n")
-                    more.writelines(
+            file.write_text(lines(options))
+            if self._masters:  # not the first start: the node has lost its sentinel.conf
+                with file.open("a") as stream:
+                    stream.write(f"sentinel monitor all {self._monitored(host)}\n")
+                    stream.writelines(
                         f"sentinel {name} all {value}\n" for name, value in self._times().items()
                     )
 
@@ -126,15 +127,15 @@ class Redis(Server):
         }
 
     async def form(self) -> None:
-        """Let the Sentinels look at the master once its copies follow: next time is 10 s later.
+        """Start Sentinel monitoring once all replicas are connected; discovery runs every 10 s.
 
-        One after the other: those that miss it at the same moment vote for themselves, and then
-        nobody is elected for a long time.
+        The Sentinels are staggered: if they detect a failure at the same moment, each votes for
+        itself, and the split vote delays the failover for a long time.
         """
         master = self._clients[next(iter(self.hosts)), PORT]
         while True:
-            _, _, copies = await master.execute_command("ROLE")
-            if len(copies) == len(self.hosts) - 1:
+            _, _, replicas = await master.execute_command("ROLE")
+            if len(replicas) == len(self.hosts) - 1:
                 break
             await asyncio.sleep(FOLLOWS_POLL_S)
         for node, host in self.hosts.items():
@@ -171,35 +172,41 @@ class Redis(Server):
         if not self._masters and self.site is None:
             await sentinel.ping()
             return
-        # Whoever has lost this Sentinel has asked another one, and keeps to it:
+        # Reject a Sentinel with a stale epoch. A real client that lost this Sentinel would have
+        # switched to another one and stayed with it:
         # https://redis.io/docs/latest/develop/reference/sentinel-clients/
         if (await self.status(host)).term < latest:
             raise ConnectionError(f"the Sentinel of {host.node} has not heard who is the master")
 
     async def _find(self, host: Host, sentinel: Any) -> None:
-        """Learn what the master is called; one Sentinel may watch several."""
-        there = f"{host.address}:{host.port(SENTINEL_PORT)}"
+        """Look up the name of this cluster's master; one Sentinel may monitor several."""
+        endpoint = f"{host.address}:{host.port(SENTINEL_PORT)}"
         try:
-            watched = await sentinel.sentinel_masters()
-        except Exception as error:  # the driver's
+            masters = await sentinel.sentinel_masters()
+        except Exception as error:  # any driver error
             hint = "if there is none, write sentinels = {} into the file"
-            raise ConnectionError(f"no Sentinel answers at {there}: {error}; {hint}") from None
-        places = {name: f"{each['ip']} {each['port']}" for name, each in watched.items()}
-        ours = [name for name, each in places.items() if each in self._nodes]
-        if not ours:
-            known = ", ".join(each.replace(" ", ":") for each in places.values()) or "no master"
-            raise ConnectionError(f"the Sentinel at {there} knows {known}, and none of the nodes")
-        self._name = ours[0]
+            raise ConnectionError(f"no Sentinel answers at {endpoint}: {error}; {hint}") from None
+        addresses = {name: f"{master['ip']} {master['port']}" for name, master in masters.items()}
+        names = [name for name, address in addresses.items() if address in self._nodes]
+        if not names:
+            known = (
+                ", ".join(address.replace(" ", ":") for address in addresses.values())
+                or "no master"
+            )
+            raise ConnectionError(
+                f"the Sentinel at {endpoint} knows {known}, and none of the nodes"
+            )
+        self._name = names[0]
 
     async def _alone(self, host: Host) -> control_pb2.NodeStatus:
-        """Return what a server says of itself, without Sentinels."""
+        """Return a server's own view of its role, for a cluster without Sentinels."""
         role = await self._clients[host.node, PORT].execute_command("ROLE")
-        leads = role[0] == "master"
-        leader = host.node if leads else self._nodes.get(f"{role[1]} {role[2]}", "")
+        is_master = role[0] == "master"
+        leader = host.node if is_master else self._nodes.get(f"{role[1]} {role[2]}", "")
         self._masters[host.node] = leader, 0
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
-            serving=leads or role[3] == "connected",
+            role=event_pb2.ROLE_LEADER if is_master else event_pb2.ROLE_FOLLOWER,
+            serving=is_master or role[3] == "connected",
             leader=leader,
         )
 
@@ -207,20 +214,20 @@ class Redis(Server):
         if not self._has_sentinels:
             return await self._alone(host)
         sentinel = self._clients[host.node, SENTINEL_PORT]
-        seen = await sentinel.sentinel_master(self._name)
-        # As clients do: while the copies are told of a new master, only this has its address yet.
+        master = await sentinel.sentinel_master(self._name)
+        # Query as clients do: while replicas are reconfigured, only this returns the new master.
         address = await sentinel.sentinel_get_master_addr_by_name(self._name) or ("", 0)
         role = await self._clients[host.node, PORT].execute_command("ROLE")
         leader = self._nodes.get("{} {}".format(*address), "")
-        term = int(seen["config-epoch"])
+        term = int(master["config-epoch"])
         self._masters[host.node] = leader, term
-        known = min(int(seen["num-slaves"]), int(seen["num-other-sentinels"]))
-        leads = role[0] == "master" and leader == host.node
-        # One that has not ended a failover yet begins no other one.
-        settled = (seen["ip"], seen["port"]) == address and known >= len(self.hosts) - 1
+        known = min(int(master["num-slaves"]), int(master["num-other-sentinels"]))
+        is_master = role[0] == "master" and leader == host.node
+        # A Sentinel starts no new failover until the current one has finished.
+        settled = (master["ip"], master["port"]) == address and known >= len(self.hosts) - 1
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
-            serving=settled and (leads or role[3:4] == ["connected"]),
+            role=event_pb2.ROLE_LEADER if is_master else event_pb2.ROLE_FOLLOWER,
+            serving=settled and (is_master or role[3:4] == ["connected"]),
             term=term,
             leader=leader,
         )
@@ -233,10 +240,10 @@ class Redis(Server):
 
 
 class RedisCluster(Server):
-    """Masters that share the keys, a copy of each, and no Sentinel: the masters vote.
+    """Redis Cluster adapter: sharded masters with one replica each; masters vote on failover.
 
-    All keys have one hash tag, as those of one customer would. So one master takes all writes, and
-    the others only vote.
+    All keys share one hash tag, as the keys of one customer would. So one master takes all writes,
+    and the others only vote.
     """
 
     cannot: ClassVar = {"wipe": "a node that comes back without its files is unknown to the others"}
@@ -246,8 +253,8 @@ class RedisCluster(Server):
 
     def __init__(self, settings: RedisClusterSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
-        self._shard = list(hosts)  # the nodes that hold our keys
-        self._term = 0  # in which they did
+        self._shard = list(hosts)  # the nodes that hold the workload's keys
+        self._term = 0  # the epoch in which ``_shard`` was observed
 
     def _key(self, key: str) -> str:
         return TAG + key
@@ -269,7 +276,7 @@ class RedisCluster(Server):
 
     async def form(self) -> None:
         addresses = [
-            f"{each.address}:{each.port(PORT)}" for each in in_order(list(self.hosts.values()))
+            f"{host.address}:{host.port(PORT)}" for host in in_order(list(self.hosts.values()))
         ]
         create = ("redis-cli", "--cluster", "create", *addresses, "--cluster-replicas", "1")
         await next(iter(self.hosts.values())).run(*create, "--cluster-yes")
@@ -279,18 +286,24 @@ class RedisCluster(Server):
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         client = self._clients[host.node, PORT]
-        seen = await client.execute_command("CLUSTER NODES")
+        nodes = await client.execute_command("CLUSTER NODES")
         role = await client.execute_command("ROLE")
-        leader, number, term = "", "", 0
-        for address, node in seen.items():
+        leader, master_id, term = "", "", 0
+        for address, node in nodes.items():
             if any(int(slots[0]) <= SLOT <= int(slots[-1]) for slots in node["slots"]):
-                leader, number, term = self._node_at(address), node["node_id"], int(node["epoch"])
-        if leader and term >= self._term:  # a node that is cut off knows an older master
-            copies = [self._node_at(each) for each in seen if seen[each]["master_id"] == number]
-            self._term, self._shard = term, [leader, *copies]
-        leads = leader == host.node
+                leader, master_id, term = (
+                    self._node_at(address),
+                    node["node_id"],
+                    int(node["epoch"]),
+                )
+        if leader and term >= self._term:  # a partitioned node reports a stale master
+            replicas = [
+                self._node_at(peer) for peer in nodes if nodes[peer]["master_id"] == master_id
+            ]
+            self._term, self._shard = term, [leader, *replicas]
+        is_master = leader == host.node
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
+            role=event_pb2.ROLE_LEADER if is_master else event_pb2.ROLE_FOLLOWER,
             serving=bool(leader) and (role[0] == "master" or role[3] == "connected"),
             term=term,
             leader=leader,
@@ -301,19 +314,20 @@ class RedisCluster(Server):
 
 
 def in_order(hosts: Sequence[Host]) -> list[Host]:
-    """Return all nodes as ``redis-cli`` is to get them: half of them, the masters, come first.
+    """Return the nodes in the order for ``redis-cli``: the masters, half of the nodes, first.
 
-    Only masters vote. Whoever cuts off the first node, which has our keys, and a minority of the
-    next ones is to leave most of the masters together, with the copy of the first one. That is the
-    second of the copies here: redis-cli gives the first one to the master after it.
+    Only masters vote. A partition that isolates the first node, which holds the workload's keys,
+    and a minority of the next nodes must leave a majority of the masters connected to the first
+    node's replica. That replica is listed second, because redis-cli assigns the first replica to
+    the next master.
     """
-    copies = hosts[1 : len(hosts) - len(hosts) // 2 + 1]
-    voters = hosts[len(copies) + 1 :]
-    return [hosts[0], *voters, copies[0], *reversed(copies[1:])]
+    replicas = hosts[1 : len(hosts) - len(hosts) // 2 + 1]
+    voters = hosts[len(replicas) + 1 :]
+    return [hosts[0], *voters, replicas[0], *reversed(replicas[1:])]
 
 
 def promises(settings: ServerSettings, members: int) -> Promises:
-    """Return what Redis says of itself."""
+    """Return Redis's documented guarantees."""
     return Promises(
         "A failover loses the acknowledged writes that the new master had not got, and a master "
         "that is cut off goes on acknowledging for a while. Transactions happen one after the "

@@ -1,4 +1,4 @@
-"""A server of Redis, whoever chooses the master."""
+"""Configuration and client side of a Redis server, shared by Sentinel and Redis Cluster."""
 
 import asyncio
 import contextlib
@@ -16,12 +16,13 @@ from replication.protocol import MILLISECOND_NS, setting, setting_duration
 from replication.v1 import storage_pb2
 
 PORT, SENTINEL_PORT = 6379, 26379
-BUS_PORT = 16379  # at which the nodes of a cluster speak with one another
-FORGOTTEN_AT_ONCE = 1000  # keys
-RENEWED_MS = 1000  # that copies have to forget everything too
-# https://redis.io/docs/latest/develop/programmability/eval-intro/: nothing else happens meanwhile.
-# Writes the last keys if the first ones, as many as the first argument says, hold what is given:
-# "" stands for nothing, and "=" is before every text.
+BUS_PORT = 16379  # node-to-node bus of Redis Cluster
+FORGOTTEN_AT_ONCE = 1000  # keys per DEL command
+RENEWED_MS = 1000  # how long to wait for replicas to apply a FLUSHALL
+# Multi-key compare-and-set. Scripts run atomically:
+# https://redis.io/docs/latest/develop/programmability/eval-intro/
+# Writes the remaining keys if the first ARGV[1] keys have the expected values. An expected value is
+# "" for a missing key, and otherwise has the prefix "=".
 SWAP = """
 local checks = tonumber(ARGV[1])
 for each = 1, checks do
@@ -45,7 +46,7 @@ PACKAGE = Package(
 
 
 class Sync(StrEnum):
-    """When the log of writes is on the disk (appendfsync)."""
+    """When the append-only file is synced to disk (appendfsync)."""
 
     ALWAYS = "always"
     EVERYSEC = "everysec"
@@ -58,7 +59,7 @@ PERSISTENCE = "https://redis.io/docs/latest/operate/oss_and_stack/management/per
 
 @dataclass(frozen=True, slots=True)
 class ServerSettings:
-    """When a master counts as gone, and how many copies a write waits for."""
+    """Failure detection timeout, replicas that a write waits for, and fsync policy."""
 
     down_after_ns: int = setting(
         1000 * MILLISECOND_NS, "silence after which a master counts as dead"
@@ -67,14 +68,14 @@ class ServerSettings:
     synced: Sync = setting(Sync.EVERYSEC, "when a write is synced to disk (appendfsync)")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid setting."""
         if self.down_after_ns < 100 * MILLISECOND_NS:
             yield "down_after is too short, expected at least 100ms"
         if not 0 <= self.copies < members:
             yield f"copies is {self.copies}, expected 0 to {members - 1}"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return [
             f"WAIT {self.copies}" if self.copies else "async",
             f"fsync {self.synced}",
@@ -83,17 +84,17 @@ class ServerSettings:
 
 
 class Server(Engine):
-    """What all servers have in common, whoever chooses the master."""
+    """Base of the Redis adapters: configuration, connections and workload operations."""
 
     package = PACKAGE
     accepts: ClassVar[Collection[str]] = ("user", "password_from", "database", "tls", "tls.verify")
     ports = PORT, SENTINEL_PORT, BUS_PORT
-    _to_read: tuple[str, ...] = ()  # what a copy has to be told before it shows a value
+    _to_read: tuple[str, ...] = ()  # command that a replica needs before it serves reads
 
     def __init__(self, settings: ServerSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._clients: dict[tuple[str, int], Any] = {}
-        self._replaced: list[Any] = []  # their last operations may still be under way
+        self._replaced: list[Any] = []  # old clients, whose last operations may still be in flight
         self._nodes = {place(host): node for node, host in hosts.items()}
 
     @classmethod
@@ -102,7 +103,7 @@ class Server(Engine):
         return Synced(SYNCED_S[settings.synced], how, PERSISTENCE)
 
     async def prepare(self, host: Host) -> None:
-        """Write its configuration once: Redis itself keeps it up to date."""
+        """Write redis.conf only once: Redis rewrites the file itself afterwards."""
         file = host.folder / "redis.conf"
         if not file.exists():
             common = {
@@ -130,10 +131,10 @@ class Server(Engine):
         from redis.asyncio.retry import Retry
         from redis.backoff import NoBackoff
 
-        once = Retry(NoBackoff(), 0)  # by itself it would try again, and write twice
-        there = self._login() if port == PORT else {}
+        no_retry = Retry(NoBackoff(), 0)  # a retry by the driver could apply a write twice
+        login = self._login() if port == PORT else {}
         client = Redis(
-            host=host.binds, port=host.port(port), decode_responses=True, retry=once, **there
+            host=host.binds, port=host.port(port), decode_responses=True, retry=no_retry, **login
         )
         if (host.node, port) in self._clients:
             self._replaced.append(self._clients[host.node, port])
@@ -141,21 +142,21 @@ class Server(Engine):
         return client
 
     def _login(self) -> dict[str, Any]:
-        """Return who we are in a cluster that is not ours."""
+        """Return the credentials and TLS options for an attached cluster."""
         if self.site is None:
             return {}
-        named = {
+        credentials = {
             "username": self.site.user,
             "password": self.site.password,
             "db": self.site.database,
         }
-        found: dict[str, Any] = {key: value for key, value in named.items() if value}
+        options: dict[str, Any] = {key: value for key, value in credentials.items() if value}
         if self.site.tls is None:
-            return found
-        ca, key, certificate = (each or None for each in self.site.tls.files)
-        found |= {"ssl": True, "ssl_check_hostname": self.site.tls.verify}
-        found["ssl_cert_reqs"] = "required" if self.site.tls.verify else "none"
-        return found | {"ssl_ca_certs": ca, "ssl_keyfile": key, "ssl_certfile": certificate}
+            return options
+        ca, key, certificate = (path or None for path in self.site.tls.files)
+        options |= {"ssl": True, "ssl_check_hostname": self.site.tls.verify}
+        options["ssl_cert_reqs"] = "required" if self.site.tls.verify else "none"
+        return options | {"ssl_ca_certs": ca, "ssl_keyfile": key, "ssl_certfile": certificate}
 
     async def connect(self, host: Host) -> None:
         await self._connect(host, PORT).ping()
@@ -163,12 +164,12 @@ class Server(Engine):
             await self._resolve()
 
     async def _resolve(self) -> None:
-        """Know nodes by their numbers too: servers speak of one another so."""
+        """Also index the nodes by IP address, which is how servers refer to one another."""
         loop = asyncio.get_running_loop()
-        for each in self.hosts.values():
+        for host in self.hosts.values():
             with contextlib.suppress(OSError):
-                for *_, found in await loop.getaddrinfo(each.address, None):
-                    self._nodes.setdefault(f"{found[0]} {each.port(PORT)}", each.node)
+                for *_, sockaddr in await loop.getaddrinfo(host.address, None):
+                    self._nodes.setdefault(f"{sockaddr[0]} {host.port(PORT)}", host.node)
 
     async def close(self) -> None:
         for client in (*self._clients.values(), *self._replaced):
@@ -182,9 +183,9 @@ class Server(Engine):
         return f"redis://{place}/0"
 
     async def renew(self, host: Host, script: str) -> str:
-        """Let all masters forget everything."""
-        for each in self.hosts.values():
-            client = self._clients[each.node, PORT]
+        """Delete all keys on all masters."""
+        for member in self.hosts.values():
+            client = self._clients[member.node, PORT]
             role = await client.execute_command("ROLE")
             if role[0] == "master":
                 pipeline = client.pipeline(transaction=False)
@@ -195,7 +196,7 @@ class Server(Engine):
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
         client, start = self._clients[host.node, PORT], self._key(prefix)
         pattern = _escaped(start) + "*"
-        keys = [each async for each in client.scan_iter(match=pattern, count=1000)]
+        keys = [key async for key in client.scan_iter(match=pattern, count=1000)]
         if not keys:
             return {}
         pipeline = client.pipeline(transaction=False)
@@ -230,31 +231,31 @@ class Server(Engine):
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
         if asked.reads:
-            found = await self._ask(host, "MGET", *map(self._key, asked.reads))
-            return [None if text is None else Held(text) for text in found]
+            texts = await self._ask(host, "MGET", *map(self._key, asked.reads))
+            return [None if text is None else Held(text) for text in texts]
         keys = [self._key(key) for key in (*asked.checks, *asked.writes)]
-        held = ["" if text is None else f"={text}" for text in asked.checks.values()]
-        given = (len(keys), *keys, len(held), *held, *asked.writes.values())
-        if not await self._ask(host, "EVAL", SWAP, *given):
+        expected = ["" if text is None else f"={text}" for text in asked.checks.values()]
+        arguments = (len(keys), *keys, len(expected), *expected, *asked.writes.values())
+        if not await self._ask(host, "EVAL", SWAP, *arguments):
             raise Conflict("a key holds another value")
         return ()
 
     async def _ask(self, host: Host, *command: object) -> Any:
-        """Let a master do something, and wait for as many copies as the settings ask for."""
+        """Run a command on a master; after a write, WAIT for the configured replica count."""
         from redis.exceptions import ClusterDownError, MovedError, ReadOnlyError
 
         client = self._clients[host.node, PORT]
         try:
             if command[0] in ("GET", "MGET") or not self.settings.copies:
                 return await client.execute_command(*command)
-            pipeline = client.pipeline(transaction=False)  # it waits for writes of its connection
+            pipeline = client.pipeline(transaction=False)  # WAIT applies to its own connection
             pipeline.execute_command(*command)
-            done, _ = await pipeline.wait(self.settings.copies, 0).execute()
+            result, _ = await pipeline.wait(self.settings.copies, 0).execute()
         except MovedError as error:
             raise NotLeader(self._nodes.get(f"{error.host} {error.port}", ""), 0) from None
         except (ClusterDownError, ReadOnlyError):
             raise NotLeader("", 0) from None
-        return done
+        return result
 
 
 def place(host: Host) -> str:
@@ -262,7 +263,7 @@ def place(host: Host) -> str:
 
 
 def _escaped(text: str) -> str:
-    """Return the pattern that stands for this text alone."""
+    """Return a glob pattern that matches exactly this text."""
     return re.sub(r"([*?[\]\\])", r"\\\1", text)
 
 

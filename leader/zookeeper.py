@@ -1,6 +1,6 @@
-"""ZooKeeper: a leader orders all writes, and any member answers reads with what it has by then.
+"""ZooKeeper: a leader orders all writes, and any member serves possibly stale local reads.
 
-https://zookeeper.apache.org/doc/r3.9.4/zookeeperInternals.html says what it promises.
+Guarantees: https://zookeeper.apache.org/doc/r3.9.4/zookeeperInternals.html
 """
 
 import asyncio
@@ -19,36 +19,36 @@ from replication.protocol import Backend, Family, setting, setting_duration
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 CLIENT_PORT, PEER_PORT, ELECTION_PORT = 2181, 2888, 3888
-REQUEST_BYTES_MAX = 0xFFFFF  # jute.maxbuffer; a member hangs up on whoever sends more
-FRAME_BYTES = 47  # of a request to create a node, without its path and its text
+REQUEST_BYTES_MAX = 0xFFFFF  # jute.maxbuffer; a member disconnects a client that sends more
+FRAME_BYTES = 47  # size of a create request, excluding its path and data
 TICK_MS = 100
-OWN_NODE = "zookeeper"  # where it keeps its own things
-PONG = b"\xff\xff\xff\xfe"  # the number of its answer to a sign of life
+OWN_NODE = "zookeeper"  # znode reserved for ZooKeeper's own metadata
+PONG = b"\xff\xff\xff\xfe"  # xid of a ping response
 SESSION_S = 10.0
-CONNECT_S = 15.0  # as long as its driver would wait
+CONNECT_S = 15.0  # the driver's default timeout
 POLL_S = 0.01
 
 
 @dataclass(frozen=True, slots=True)
 class ZookeeperSettings:
-    """When members give one another up."""
+    """The failure detection timeout between members."""
 
     silence_ns: int = setting(
         1000 * 1_000_000, "after which leader and followers part (tickTime times syncLimit)"
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what ZooKeeper would not bear."""
+        """Yield a message for each setting that ZooKeeper can't run with."""
         if self.silence_ns < 5 * TICK_MS * 1_000_000:
             yield f"silence is too short, expected at least {5 * TICK_MS}ms"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return [f"failure timeout {setting_duration(self.silence_ns)}"]
 
 
 class Zookeeper(Engine):
-    """One member a node, each with a session of ours."""
+    """ZooKeeper adapter: one member per node, with one client session to each."""
 
     package = Package(
         programs=("java",),
@@ -56,7 +56,7 @@ class Zookeeper(Engine):
         debian=("default-jre-headless",),
         maven=(
             "org.apache.zookeeper:zookeeper:3.9.4",
-            # Its server needs them, and does not say so.
+            # Undeclared dependencies of the server.
             "org.xerial.snappy:snappy-java:1.1.10.5",
             "io.dropwizard.metrics:metrics-core:4.1.12.1",
             "commons-cli:commons-cli:1.5.0",
@@ -87,16 +87,16 @@ class Zookeeper(Engine):
             "admin.enableServer": "false",
             "4lw.commands.whitelist": "srvr",
         }
-        # A member listens where its own name leads, and tells the others that name.
+        # A member binds to the address that its own name resolves to, and advertises that name.
         for number, node in enumerate(self.hosts, 1):
             configuration[f"server.{number}"] = (
                 f"{node}:{host.port(PEER_PORT)}:{host.port(ELECTION_PORT)}"
             )
-        places = [
-            f"{each.binds if each is host else each.address} {each.node}\n"
-            for each in self.hosts.values()
+        entries = [
+            f"{member.binds if member is host else member.address} {member.node}\n"
+            for member in self.hosts.values()
         ]
-        (host.folder / "hosts").write_text("".join(places))
+        (host.folder / "hosts").write_text("".join(entries))
         lines = [f"{name}={value}\n" for name, value in configuration.items()]
         (host.folder / "zoo.cfg").write_text("".join(lines))
         (host.folder / "logback.xml").write_text(LOGBACK)
@@ -107,12 +107,17 @@ class Zookeeper(Engine):
         yield "tickTime times syncLimit", seconds(self.settings.silence_ns), "10 s"
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
-        # What it would tell of its performance stays in /tmp once it is killed.
-        machine = ("-Xmx128m", "-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData")
+        # -UsePerfData: the JVM's performance data file would stay in /tmp after a kill.
+        jvm_options = (
+            "-Xmx128m",
+            "-XX:+UseSerialGC",
+            "-XX:TieredStopAtLevel=1",
+            "-XX:-UsePerfData",
+        )
         log = f"-Dlogback.configurationFile={host.folder}/logback.xml"
         names = f"-Djdk.net.hosts.file={host.folder}/hosts"
         main = "org.apache.zookeeper.server.quorum.QuorumPeerMain"
-        return [["java", *machine, log, names, main, "zoo.cfg"]]
+        return [["java", *jvm_options, log, names, main, "zoo.cfg"]]
 
     async def connect(self, host: Host) -> None:
         from kazoo.client import KazooClient
@@ -121,10 +126,10 @@ class Zookeeper(Engine):
         old = self._clients.pop(host.node, None)
         if old is not None:
             await asyncio.to_thread(_stop, old)
-        # It connects again by itself: members let all go whenever they have no leader.
-        again = {"max_tries": -1, "delay": 0.05, "backoff": 1}
+        # Reconnect automatically: members drop all clients whenever they have no leader.
+        retry = {"max_tries": -1, "delay": 0.05, "backoff": 1}
         client = KazooClient(
-            f"{host.binds}:{host.port(CLIENT_PORT)}", timeout=SESSION_S, connection_retry=again
+            f"{host.binds}:{host.port(CLIENT_PORT)}", timeout=SESSION_S, connection_retry=retry
         )
         self._clients[host.node] = client
         client.start_async()  # a thread that waits in ``start`` can't be cancelled
@@ -140,20 +145,20 @@ class Zookeeper(Engine):
                 await self._ask(host, "delete", _path(key))
 
     def how_to_forget(self, prefix: str) -> str:
-        found = "$(zkCli.sh ls / | tail -1 | tr -d '[],')"
-        ours = f"case $each in {quote(prefix, safe='')}*) zkCli.sh deleteall /$each;; esac"
-        return f"for each in {found}; do {ours}; done"
+        children = "$(zkCli.sh ls / | tail -1 | tr -d '[],')"
+        delete = f"case $each in {quote(prefix, safe='')}*) zkCli.sh deleteall /$each;; esac"
+        return f"for each in {children}; do {delete}; done"
 
     async def close(self) -> None:
         for client in self._clients.values():
             await asyncio.to_thread(_stop, client)
 
     async def _ask(self, host: Host, name: str, *arguments: object) -> Any:
-        """Let a member do something, unless there is no connection to it."""
+        """Call a client method on a member; raise Unreachable if it is not connected."""
         return await self._do(host, lambda client: getattr(client, f"{name}_async")(*arguments))
 
     async def _do(self, host: Host, ask: Callable[[Any], Any]) -> Any:
-        """Return the result of what ``ask`` begins with the client of a member."""
+        """Call ``ask`` with a member's client and await the asynchronous result it returns."""
         client = self._clients[host.node]
         if not client.connected:
             raise Unreachable(host.node)
@@ -180,32 +185,32 @@ class Zookeeper(Engine):
 
     @staticmethod
     def is_answer(said: bytes) -> bool:
-        """Return whether it is more than a sign of life."""
+        """Return whether the bytes are a response to a request, not to a ping."""
         return said[4:8] != PONG
 
     async def status(self, host: Host) -> control_pb2.NodeStatus:
         reader, writer = await asyncio.open_connection(host.binds, host.port(CLIENT_PORT))
         try:
             writer.write(b"srvr")
-            told = (await reader.read()).decode()
+            output = (await reader.read()).decode()
         finally:
             writer.close()
-        leads = "Mode: leader" in told
-        number = re.search(r"Zxid: 0x([0-9a-f]+)", told)
+        is_leader = "Mode: leader" in output
+        zxid = re.search(r"Zxid: 0x([0-9a-f]+)", output)
         return control_pb2.NodeStatus(
-            role=event_pb2.ROLE_LEADER if leads else event_pb2.ROLE_FOLLOWER,
-            serving=leads or "Mode: follower" in told,
-            term=int(number[1], 16) >> 32 if number else 0,
+            role=event_pb2.ROLE_LEADER if is_leader else event_pb2.ROLE_FOLLOWER,
+            serving=is_leader or "Mode: follower" in output,
+            term=int(zxid[1], 16) >> 32 if zxid else 0,
         )
 
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
         names = await self._ask(host, "get_children", "/")
         keys = [key for key in map(unquote, names) if key.startswith(prefix)]
-        found = await asyncio.gather(*(self._get(host, key) for key in keys))
-        return {key: Held(each[0]) for key, each in zip(keys, found, strict=True) if each}
+        znodes = await asyncio.gather(*(self._get(host, key) for key in keys))
+        return {key: Held(znode[0]) for key, znode in zip(keys, znodes, strict=True) if znode}
 
     async def _get(self, host: Host, key: str) -> tuple[str, int] | None:
-        """Return the text of a key and how often it was written; None if there is none."""
+        """Return the value and version of a key; None if it does not exist."""
         from kazoo.exceptions import NoNodeError
 
         try:
@@ -215,17 +220,17 @@ class Zookeeper(Engine):
         return text.decode(), state.version
 
     def _want_small(self, key: str, text: str) -> None:
-        """Refuse what is too large for the members that we start; others may take more."""
+        """Reject a request above the default size limit; an attached cluster may allow more."""
         size = FRAME_BYTES + len(_path(key)) + len(text.encode())
         if self.site is None and size > REQUEST_BYTES_MAX:
-            words = f"the request has {size} bytes, jute.maxbuffer is {REQUEST_BYTES_MAX}"
-            raise InvalidRequest(words)
+            message = f"the request has {size} bytes, jute.maxbuffer is {REQUEST_BYTES_MAX}"
+            raise InvalidRequest(message)
 
     async def read(
         self, host: Host, key: str, level: storage_pb2.Consistency.ValueType
     ) -> Held | None:
-        found = await self._get(host, key)
-        return Held(found[0]) if found else None
+        znode = await self._get(host, key)
+        return Held(znode[0]) if znode else None
 
     async def write(
         self, host: Host, key: str, text: str, level: storage_pb2.Consistency.ValueType
@@ -238,54 +243,54 @@ class Zookeeper(Engine):
         except NoNodeError:
             try:
                 await self._ask(host, "create", _path(key), text.encode())
-            except NodeExistsError:  # somebody was faster
+            except NodeExistsError:  # another client created it first
                 await self._ask(host, "set", _path(key), text.encode())
 
     async def swap(self, host: Host, key: str, old: str | None, new: str) -> bool:
         from kazoo.exceptions import BadVersionError, NodeExistsError
 
         self._want_small(key, new)
-        found = await self._get(host, key)
-        if (found and found[0]) != old:
+        znode = await self._get(host, key)
+        if (znode and znode[0]) != old:
             return False
         try:
-            if found is None:
+            if znode is None:
                 await self._ask(host, "create", _path(key), new.encode())
             else:
-                await self._ask(host, "set", _path(key), new.encode(), found[1])
+                await self._ask(host, "set", _path(key), new.encode(), znode[1])
         except (BadVersionError, NodeExistsError):
             return False
         return True
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
-        """Read each key by itself, or write all of them if none has changed meanwhile."""
+        """Read each key separately, or write all keys atomically if none has changed."""
         keys = asked.reads or list(dict.fromkeys((*asked.checks, *asked.writes)))
-        held = await asyncio.gather(*(self._get(host, key) for key in keys))
-        found = dict(zip(keys, held, strict=True))
+        fetched = await asyncio.gather(*(self._get(host, key) for key in keys))
+        znodes = dict(zip(keys, fetched, strict=True))
         if asked.reads:
-            return [None if each is None else Held(each[0]) for each in found.values()]
-        texts = {key: None if each is None else each[0] for key, each in found.items()}
+            return [None if znode is None else Held(znode[0]) for znode in znodes.values()]
+        texts = {key: None if znode is None else znode[0] for key, znode in znodes.items()}
         if any(texts[key] != old for key, old in asked.checks.items()):
             raise Conflict("a key holds another value")
 
         def commit(client: Any) -> Any:
             multi = client.transaction()
-            for key, held in found.items():
+            for key, znode in znodes.items():
                 text = asked.writes.get(key)
-                if held is None and text is not None:
+                if znode is None and text is not None:
                     multi.create(_path(key), text.encode())
-                elif held is not None and text is not None:
-                    multi.set_data(_path(key), text.encode(), held[1])
-                elif held is not None:
-                    multi.check(_path(key), held[1])
-                else:  # there is no other check that it still does not exist
+                elif znode is not None and text is not None:
+                    multi.set_data(_path(key), text.encode(), znode[1])
+                elif znode is not None:
+                    multi.check(_path(key), znode[1])
+                else:  # the only way to check that the znode still does not exist
                     multi.create(_path(key))
                     multi.delete(_path(key))
             return multi.commit_async()
 
         self._want_small("".join(asked.writes), "".join(asked.writes.values()))
-        done = await self._do(host, commit)
-        if any(isinstance(each, Exception) for each in done):
+        results = await self._do(host, commit)
+        if any(isinstance(result, Exception) for result in results):
             raise Conflict("a key has changed")
         return ()
 
@@ -300,7 +305,7 @@ def _stop(client: Any) -> None:
 
 
 def promises(settings: ZookeeperSettings, members: int) -> Promises:
-    """Return what ZooKeeper says of itself."""
+    """Return ZooKeeper's documented guarantees."""
     return Promises(
         "Writes are linearizable, and an acknowledged write survives the loss of any minority of "
         "the nodes. A read may be older than the last write. Transactions write all or nothing, "

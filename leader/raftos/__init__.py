@@ -4,22 +4,22 @@ It is not a core and cannot be simulated: its own timers and coroutines run on t
 loop, and it writes its own files, which it never syncs. ``adapter`` connects it to the host.
 
 It runs as published, except for the network (its datagrams travel over the project's peer links, so
-that link faults apply to them) and what current Pythons have removed:
+that link faults apply to them) and these compatibility fixes:
 
-* ``raftos.server`` is not used: it makes a queue with ``loop=``, gone since Python 3.10.
-* ``asyncio.futures.InvalidStateError`` is put back, gone since 3.8; without it nothing is applied.
+* ``raftos.server`` is not used: it creates a queue with ``loop=``, removed in Python 3.10.
+* ``asyncio.futures.InvalidStateError``, removed in 3.8, is restored; without it nothing is applied.
 * The serializer is the package's own JSON one. With its default, MessagePack, the fifth write to a
   log cannot be read back, on any Python.
-* ``cryptography`` is left out (its pin does not build): raftos then sends in the clear.
+* ``cryptography`` is left out (its pinned version does not build), so raftos sends plaintext.
 
-Writes are made one at a time, as in its own ``Replicated.set``. A write that has reached its
-deadline ends with an unknown outcome, and the next one waits until it is done.
+Writes run one at a time, as in its own ``Replicated.set``. A write that reaches its deadline is
+reported with an unknown outcome, and the next write waits until it has completed.
 
-Its known faults, from the source and from measurements: a node forgets its vote whenever it becomes
-a follower; a majority is counted without the node itself, so half of an even cluster is one; reads
-come from the leader's memory without confirmation; a late copy of an AppendEntries makes a follower
-erase committed entries; entries of older terms are not committed. It claims to be Raft, and the
-checks hold it to that.
+Known bugs, from its source and from measurements: a node forgets its vote whenever it becomes a
+follower; a majority is counted without the node itself, so half of an even-sized cluster counts as
+a majority; reads come from the leader's memory without confirming leadership; a delayed duplicate
+of an AppendEntries makes a follower erase committed entries; entries of older terms are not
+committed. It claims to be Raft, so it is checked against Raft's guarantees.
 
 Install it with ``uv sync --extra raftos``, which overrides its pins, or without them:
 ``pip install --no-deps raftos==0.2.6 msgpack``.

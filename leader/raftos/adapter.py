@@ -66,7 +66,7 @@ class RaftosSettings:
     )
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together, and whether the package is missing."""
+        """Yield a message for each invalid setting, and one if raftos is not installed."""
         if find_spec("raftos") is None:
             how = "uv sync --extra raftos, or pip install --no-deps raftos==0.2.6 msgpack"
             yield f"heartbeat_interval: raftos is not installed, expected {how}"
@@ -78,12 +78,12 @@ class RaftosSettings:
             yield f"election_interval_spread is {self.election_interval_spread}, expected 2 or more"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return [f"heartbeat {setting_duration(self.heartbeat_interval_ns)}"]
 
 
 def promises(settings: RaftosSettings, members: int) -> Promises:
-    """Return what raftos claims: it is Raft."""
+    """Return the guarantees that raftos claims, which are those of Raft."""
     return Promises(
         "An implementation of Raft, by its own description: reads and writes would be "
         "linearizable and survive the loss of any minority of the nodes.",
@@ -96,13 +96,15 @@ def promises(settings: RaftosSettings, members: int) -> Promises:
 
 
 class Server:
-    """Replaces ``raftos.server.Node``: what its ``State`` needs, without sockets."""
+    """Socket-free replacement for ``raftos.server.Node``, with the interface ``State`` needs."""
 
     def __init__(
         self, membership: Membership, loop: asyncio.AbstractEventLoop, send: Callable[..., None]
     ) -> None:
         self.host, self.port = membership.node, PORT
-        self.cluster = {(each, PORT) for each in membership.members if each != membership.node}
+        self.cluster = {
+            (member, PORT) for member in membership.members if member != membership.node
+        }
         self.loop = loop
         self._send = send
 
@@ -112,7 +114,7 @@ class Server:
         return len(self.cluster)
 
     async def send(self, data: dict[str, Any], destination: str | tuple[str, int]) -> None:
-        """Send like a datagram: at once, and without knowing whether it arrives."""
+        """Send immediately and without delivery confirmation, like a datagram."""
         name = destination.partition(":")[0] if isinstance(destination, str) else destination[0]
         self._send(name, data)
 
@@ -148,7 +150,7 @@ class RaftosCore:
     """One node; implements ``replication.protocol.HostedCore``."""
 
     def __init__(self, membership: Membership, settings: RaftosSettings, rng: Random) -> None:
-        """Make a node; raftos draws its own timeouts, so ``rng`` is not used."""
+        """Create a node; raftos draws its own timeouts, so ``rng`` is not used."""
         self._membership = membership
         self._settings = settings
         self._counters: Counter[str] = Counter()
@@ -163,13 +165,13 @@ class RaftosCore:
         self._perform = perform
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        """From here on raftos acts by itself."""
+        """Start raftos, which then runs on its own timers."""
         self._loop = asyncio.get_running_loop()
         state_type, self._serializer = load(self._folder, self._settings)
         changed = self._changed
 
         class ObservedState(state_type):  # type: ignore[misc, valid-type]
-            """Reports every change of role, which raftos announces by naming the leader."""
+            """Reports every role change; raftos calls ``set_leader`` on each one."""
 
             def set_leader(self, leader: Any) -> None:
                 super().set_leader(leader)
@@ -221,7 +223,7 @@ class RaftosCore:
         return None
 
     def flush(self, now: Instant) -> list[Effect]:
-        """Return nothing: nothing is held back."""
+        """Return no effects: nothing is buffered."""
         return []
 
     def status(self) -> control_pb2.NodeStatus:
@@ -264,13 +266,13 @@ class RaftosCore:
 
     def _applied(self) -> dict[str, Any]:
         try:
-            found: dict[str, Any] = self._state.state_machine._get_file_content()
+            records: dict[str, Any] = self._state.state_machine._get_file_content()
         except FileNotFoundError:
             return {}
-        return found
+        return records
 
     def _write_next(self) -> None:
-        """Begin the next write if none is in progress; one past its deadline is refused."""
+        """Start the next write if none is in progress, skipping writes past their deadline."""
         while self._writing is None and self._writes:
             request_id, request = self._writes[0]
             if request_id in self._open:
@@ -285,13 +287,13 @@ class RaftosCore:
         await self._state_type.set_value(body.key, _record(body))
         self._writes.popleft()
         self._writing = None
-        done = Outcome(term, index)
-        self._reply(request_id, write_response(type(body), done, self._membership.node))
+        outcome = Outcome(term, index)
+        self._reply(request_id, write_response(type(body), outcome, self._membership.node))
         self._write_next()
 
     def _expire(self, request_id: RequestId) -> None:
-        begun = self._writing is not None and self._writes and self._writes[0][0] == request_id
-        if begun:
+        started = self._writing is not None and self._writes and self._writes[0][0] == request_id
+        if started:
             needed = len(self._membership.members) // 2 + 1
             self._reply(request_id, QuorumTimeout(1, needed))
         else:
@@ -306,7 +308,7 @@ class RaftosCore:
         _, term, leader = self._role()
         return NotLeader("" if leader == self._membership.node else leader, term)
 
-    # What raftos does by itself.
+    # Messages and state changes initiated by raftos.
 
     def _send(self, to: NodeId, data: dict[str, Any]) -> None:
         datagram = raftos_pb2.RaftosDatagram(data=self._serializer.pack(data))
@@ -322,7 +324,7 @@ class RaftosCore:
         return _ROLES[name], term, str(leader or "").partition(":")[0]
 
     def _changed(self) -> None:
-        """Observe the role, the term and the leader if any of them changed."""
+        """Emit events if the role, the term or the leader has changed."""
         state = self._role()
         if state == self._told:
             return
@@ -359,11 +361,11 @@ class RaftosCore:
                 return
             self._counters["committed_entries_erased"] += committed
             event = event_pb2.LogTruncated(from_index=index, entries=len(dropped))
-            for place, entry in enumerate(dropped):
+            for offset, entry in enumerate(dropped):
                 ((key, record),) = entry["command"].items()
                 write_id = _version(record).write_id
                 event.write_ids.append(write_id)
-                if place < committed:
+                if offset < committed:
                     event.acknowledged.add(write_id=write_id, key=key)
             self._perform([Observe(event_of(event))])
 
@@ -371,7 +373,7 @@ class RaftosCore:
 
 
 def _record(body: storage_pb2.PutRequest | storage_pb2.DeleteRequest) -> dict[str, Any]:
-    """Return a version in JSON, as raftos can store it."""
+    """Return a write as a JSON record that raftos can store."""
     record: dict[str, Any] = {"c": body.write_id.client_id, "s": body.write_id.sequence}
     if isinstance(body, storage_pb2.PutRequest):
         record["v"] = base64.b64encode(body.value).decode()

@@ -1,6 +1,6 @@
-"""Cassandra: any node takes an operation, and of two writes the one with the later clock stays.
+"""Cassandra: any node coordinates an operation, and conflicts are resolved by last-write-wins.
 
-https://cassandra.apache.org/doc/5.0/cassandra/architecture/dynamo.html says what it promises.
+Guarantees: https://cassandra.apache.org/doc/5.0/cassandra/architecture/dynamo.html
 """
 
 import asyncio
@@ -20,11 +20,11 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 VERSION = "5.0.8"
 PORT, PEER_PORT = 9042, 7000
 HEAP = "256m"
-WARM_UP, TOGETHER = 300, 10  # writes at each node: Java is slow when it has just started
+WARM_UP, TOGETHER = 300, 10  # warm-up writes per node (a new JVM is slow), and their concurrency
 CONNECT_S = 10.0
 TABLE = "lab.store"
 INSERT = f"INSERT INTO {TABLE} (key, held) VALUES (?, ?)"
-# Cassandra reaches into what Java 17 closes by default; its own start script opens the same.
+# Cassandra uses JDK internals that Java 17 hides by default; its start script opens the same ones.
 EXPORTS = """
     java.base/jdk.internal.misc java.base/java.lang.ref java.rmi/sun.rmi.registry
     java.rmi/sun.rmi.server java.sql/java.sql jdk.unsupported/sun.misc
@@ -42,7 +42,7 @@ OPENS = """
 
 
 class Sync(StrEnum):
-    """When the commit log is on the disk (commitlog_sync)."""
+    """When the commit log is synced to disk (commitlog_sync)."""
 
     PERIODIC = "periodic"
     BATCH = "batch"
@@ -53,7 +53,7 @@ STORAGE = "https://cassandra.apache.org/doc/5.0/cassandra/architecture/storage-e
 
 @dataclass(frozen=True, slots=True)
 class CassandraSettings:
-    """How many replicas there are, and how many an operation waits for; QUORUM by default."""
+    """Replication factor, read and write quorums (QUORUM by default), and commit log syncing."""
 
     n: int = setting(3, "replicas of each key (N, the replication factor)")
     r: int = setting(2, "replicas that a read waits for (R): ONE is 1, QUORUM 2, ALL N")
@@ -61,21 +61,21 @@ class CassandraSettings:
     synced: Sync = setting(Sync.PERIODIC, "when a write is synced to disk (commitlog_sync)")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together."""
+        """Yield a message for each invalid setting."""
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of nodes"
         for name, count in (("r", self.r), ("w", self.w)):
-            offered = sorted(each for each in _levels(self.n) if each <= self.n)
+            offered = sorted(size for size in _levels(self.n) if size <= self.n)
             if count not in offered:
                 yield f"{name} is {count}, expected one of {', '.join(map(str, offered))}"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings shown in column headers."""
         return ["strict", "LWW", f"{self.synced} sync"]
 
 
 class Cassandra(Engine):
-    """One session a node, so that the node that is asked is the one that answers."""
+    """Cassandra adapter. One session per node, so the addressed node is the coordinator."""
 
     package = Package(
         programs=(),
@@ -97,8 +97,8 @@ class Cassandra(Engine):
     def __init__(self, settings: CassandraSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
         self._sessions: dict[str, Any] = {}
-        self._statements: dict[tuple[str, str], Any] = {}  # by node: each prepares its own
-        self._given, self._renewals = "", 0  # the keyspace of a program outside
+        self._statements: dict[tuple[str, str], Any] = {}  # prepared statements by (node, query)
+        self._given, self._renewals = "", 0  # an application's keyspace, and the count so far
 
     @classmethod
     def synced(cls, settings: CassandraSettings) -> Synced:
@@ -106,15 +106,15 @@ class Cassandra(Engine):
         return Synced(within_s, f"commitlog_sync {settings.synced}", STORAGE)
 
     async def prepare(self, host: Host) -> None:
-        addresses = [each.address for each in self.hosts.values()]
+        addresses = [member.address for member in self.hosts.values()]
         number = addresses.index(host.address)
         configuration = {
             "cluster_name": "lab",
             "num_tokens": 1,
             "initial_token": -(2**63) + 2**64 // len(addresses) * number + (number == 0),
             "partitioner": "org.apache.cassandra.dht.Murmur3Partitioner",
-            # The node that is asked comes first: at level ONE a read shows what it holds itself.
-            # A dynamic snitch would ask another one when that has been faster.
+            # Prefer the coordinator, so that a read at level ONE returns its local data. A dynamic
+            # snitch would route the read to another replica that has been faster.
             "endpoint_snitch": "RackInferringSnitch",
             "dynamic_snitch": False,
             "commitlog_sync": self.settings.synced,
@@ -134,7 +134,7 @@ class Cassandra(Engine):
             ],
         }
         if self.settings.synced is Sync.PERIODIC:
-            configuration["commitlog_sync_period"] = "10000ms"  # as it ships; it has to be named
+            configuration["commitlog_sync_period"] = "10000ms"  # the default, but must be explicit
         (host.folder / "triggers").mkdir(exist_ok=True)
         (host.folder / "cassandra.yaml").write_text(json.dumps(configuration, indent=2))
         (host.folder / "logback.xml").write_text(LOGBACK)
@@ -162,7 +162,7 @@ class Cassandra(Engine):
             "java.net.preferIPv4Stack": "true",
             "java.security.manager": "allow",
             "java.io.tmpdir": host.folder,
-            # All of these only shorten the start.
+            # These only shorten the startup.
             "cassandra.memtable.row_overhead_size": 180,
             "cassandra.ring_delay_ms": 5000,
             "cassandra.skip_wait_for_gossip_to_settle": 0,
@@ -174,8 +174,8 @@ class Cassandra(Engine):
                 f"-javaagent:{host.root}/jars/jamm-0.4.0.jar",
                 *(f"-Xms{HEAP}", f"-Xmx{HEAP}", "-Xss256k"),
                 *("-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-XX:-UsePerfData"),
-                *(f"--add-exports={each}=ALL-UNNAMED" for each in EXPORTS.split()),
-                *(f"--add-opens={each}=ALL-UNNAMED" for each in OPENS.split()),
+                *(f"--add-exports={package}=ALL-UNNAMED" for package in EXPORTS.split()),
+                *(f"--add-opens={package}=ALL-UNNAMED" for package in OPENS.split()),
                 *(f"-D{name}={value}" for name, value in properties.items()),
                 "org.apache.cassandra.service.CassandraDaemon",
             ]
@@ -184,15 +184,15 @@ class Cassandra(Engine):
     async def connect(self, host: Host) -> None:
         _, writer = await asyncio.open_connection(
             host.binds, host.port(PORT)
-        )  # while it starts: refused
+        )  # refused while the node is starting
         writer.close()
         old = self._sessions.pop(host.node, None)
-        if old is not None:  # it may never notice that its node is back
+        if old is not None:  # the old session may never notice that its node is back
             await asyncio.to_thread(old.cluster.shutdown)
         login = (self.site.user, self.site.password) if self.site and self.site.user else None
         self._sessions[host.node] = await asyncio.to_thread(_session, host, login)
         self._statements = {
-            key: each for key, each in self._statements.items() if key[0] != host.node
+            key: statement for key, statement in self._statements.items() if key[0] != host.node
         }
 
     @classmethod
@@ -213,18 +213,18 @@ class Cassandra(Engine):
         return {"class": "SimpleStrategy", "replication_factor": self.settings.n}
 
     def schema(self) -> Sequence[str]:
-        alone = " WITH speculative_retry = 'NEVER'" if self._reads_itself() else ""
+        options = " WITH speculative_retry = 'NEVER'" if self._reads_itself() else ""
         return [
             f"CREATE KEYSPACE lab WITH replication = {self._replicas()}",
-            f"CREATE TABLE {TABLE} (key text PRIMARY KEY, held text){alone}",
+            f"CREATE TABLE {TABLE} (key text PRIMARY KEY, held text){options}",
         ]
 
     def _reads_itself(self) -> bool:
-        """Whether a read shows what the node holds that is asked, and needs no other one.
+        """Return whether the coordinator serves every read from its local data alone.
 
-        Where it does need others, one may have died a moment ago. A second one has to be asked
-        then: else reads wait for the dead one until they have taken all threads, and nobody can
-        write either.
+        If reads need other replicas, one of those may have just crashed. Speculative retry is then
+        required: without it, reads wait for the crashed replica until they occupy all threads,
+        which blocks writes too.
         """
         return (self.settings.r, self.settings.n) == (1, len(self.hosts))
 
@@ -235,15 +235,15 @@ class Cassandra(Engine):
         await asyncio.gather(*map(self._warm_up, self.hosts.values()))
 
     async def _warm_up(self, host: Host) -> None:
-        """Return once a node reaches all replicas, and is as fast as it will be."""
+        """Wait until the node reaches all replicas and its JVM has warmed up."""
         level = storage_pb2.CONSISTENCY_ALL
         done = 0
         while done < WARM_UP:
-            writes = (self.write(host, f"warm up {each}", "", level) for each in range(TOGETHER))
-            found = await asyncio.gather(*writes, return_exceptions=True)
-            done += found.count(None)
+            writes = (self.write(host, f"warm up {i}", "", level) for i in range(TOGETHER))
+            results = await asyncio.gather(*writes, return_exceptions=True)
+            done += results.count(None)
             await asyncio.gather(
-                *(self.read(host, f"warm up {each}", level) for each in range(TOGETHER)),
+                *(self.read(host, f"warm up {i}", level) for i in range(TOGETHER)),
                 return_exceptions=True,
             )
 
@@ -252,16 +252,16 @@ class Cassandra(Engine):
             await self._ask(host, f"DELETE FROM {TABLE} WHERE key = ?", [key], "ALL")
 
     def how_to_forget(self, prefix: str) -> str:
-        return f"TRUNCATE {TABLE}"  # it takes no part of a key, and nobody else has that table
+        return f"TRUNCATE {TABLE}"  # CQL can't delete by key prefix; the table is ours alone
 
     async def close(self) -> None:
         for session in self._sessions.values():
             await asyncio.to_thread(session.cluster.shutdown)
 
     async def _ask(self, host: Host, query: str, values: Sequence[str], level: str) -> list[Any]:
-        """Let one node do something, with answers from as many replicas as the level says."""
+        """Execute a query with ``host`` as the coordinator, at consistency level ``level``."""
         bound = (await self._prepared(host, query)).bind(values)
-        bound.fetch_size = None  # everything at once
+        bound.fetch_size = None  # no paging
         return await self._execute(host, bound, level)
 
     async def _prepared(self, host: Host, query: str) -> Any:
@@ -275,18 +275,18 @@ class Cassandra(Engine):
         from cassandra.cluster import NoHostAvailable
 
         statement.consistency_level = getattr(cassandra.ConsistencyLevel, level)
-        ask = self._sessions[host.node].execute_async
+        execute = self._sessions[host.node].execute_async
         try:
-            return list(await called_back(ask(statement).add_callbacks) or ())
+            return list(await called_back(execute(statement).add_callbacks) or ())
         except cassandra.Unavailable as error:
             raise QuorumUnreachable(error.required_replicas, error.alive_replicas) from None
-        except cassandra.InvalidRequest as error:  # it may be too large
+        except cassandra.InvalidRequest as error:  # such as a request that is too large
             raise InvalidRequest(str(error)) from None
         except NoHostAvailable:
             raise Unreachable(host.node) from None
 
     def _level(self, level: storage_pb2.Consistency.ValueType, usual: int) -> str:
-        """Return what Cassandra calls a level; ``usual`` is how many replicas the settings ask."""
+        """Return Cassandra's name for a level; ``usual`` is the configured replica count."""
         if level != storage_pb2.CONSISTENCY_UNSPECIFIED:
             return storage_pb2.Consistency.Name(level).removeprefix("CONSISTENCY_")
         return _levels(self.settings.n)[usual]
@@ -297,8 +297,8 @@ class Cassandra(Engine):
 
     def owners(self, key: str) -> Sequence[str]:
         metadata = next(iter(self._sessions.values())).cluster.metadata
-        there = {each.address for each in metadata.get_replicas("lab", key.encode())}
-        return [node for node, host in self.hosts.items() if host.binds in there]
+        addresses = {replica.address for replica in metadata.get_replicas("lab", key.encode())}
+        return [node for node, host in self.hosts.items() if host.binds in addresses]
 
     async def contents(self, host: Host, prefix: str) -> Mapping[str, Held]:
         query = f"SELECT key, held, writetime(held) FROM {TABLE}"
@@ -335,27 +335,27 @@ class Cassandra(Engine):
         except QuorumUnreachable as error:
             if self.site is None:
                 raise
-            # Paxos v1, the default, also says so of a proposal that was accepted and is to be
-            # committed (StorageProxy.doPaxos).
+            # Paxos v1, the default, also reports Unavailable for a proposal that was accepted and
+            # will be committed (StorageProxy.doPaxos).
             raise Indefinite("UNAVAILABLE", error.message) from None
         return bool(rows[0][0])  # "[applied]"
 
     async def transact(self, host: Host, asked: Transaction) -> Sequence[Held | None]:
-        """Read each key by itself, or write all of them in a logged batch."""
+        """Read each key separately, or write all keys in a logged batch."""
         from cassandra.query import BatchStatement, BatchType
 
         if asked.reads:
             reads = (self.read(host, key, asked.level) for key in asked.reads)
             return await asyncio.gather(*reads)
         batch = BatchStatement(BatchType.LOGGED)
-        for each in asked.writes.items():
-            batch.add(await self._prepared(host, INSERT), each)
+        for row in asked.writes.items():
+            batch.add(await self._prepared(host, INSERT), row)
         await self._execute(host, batch, self._level(asked.level, self.settings.w))
         return ()
 
 
 def _session(host: Host, login: tuple[str, str] | None) -> Any:
-    """Return a session that asks one node, and asks it once."""
+    """Return a session that is pinned to one node and never retries."""
     from cassandra.auth import PlainTextAuthProvider
     from cassandra.cluster import (
         EXEC_PROFILE_DEFAULT,
@@ -379,19 +379,19 @@ def _session(host: Host, login: tuple[str, str] | None) -> Any:
         return cluster.connect()
     except NoHostAvailable as error:
         cluster.shutdown()
-        raise next(iter(error.errors.values()), error) from None  # what the node said
+        raise next(iter(error.errors.values()), error) from None  # the node's own error
     except BaseException:
         cluster.shutdown()
         raise
 
 
 def _levels(n: int) -> Mapping[int, str]:
-    """Return the levels of Cassandra by the number of replicas that they ask, of n."""
+    """Return Cassandra's consistency levels by the number of replicas they wait for, out of n."""
     return {1: "ONE", 2: "TWO", 3: "THREE"} | {n // 2 + 1: "QUORUM", n: "ALL"}
 
 
 def promises(settings: CassandraSettings, members: int) -> Promises:
-    """Return what Cassandra says of itself, with the one clock that its clients have here."""
+    """Return Cassandra's documented guarantees, given that all clients here share one clock."""
     overlap = settings.r + settings.w > settings.n
     sees = "A read sees every write" if overlap else "A read may miss a write"
     return Promises(

@@ -1,10 +1,11 @@
-"""Histories of other tools: read into calls that the analysis judges, and written for theirs.
+"""Import of other tools' histories for checking, and export of ours for their checkers.
 
     file ──sources──▶ text ──reading──▶ records ──events, tables──▶ Calls ──meaning──▶ Calls
     Calls ──analysis.objects──▶ Finding          (transactions ──analysis.transactions──▶ Finding)
     History ──export──▶ text
 
-Begin with ``reading``, which tells the forms apart. A record is an event, with a beginning and an
-end for each operation (``events``), or a whole operation (``tables``). ``meaning`` tells by the
-values what an operation does, since a name means something else in every tool.
+Start with ``reading``, which detects the format. A record is either an event, that is the
+invocation or completion of an operation (``events``), or a whole operation (``tables``).
+``meaning`` infers the semantics of an operation from its values, because tools use the same names
+for different operations.
 """

@@ -1,4 +1,4 @@
-"""What the columns of somebody's log mean, told by their names."""
+"""Infers the role of each column of an imported table from its name."""
 
 import re
 from collections.abc import Sequence
@@ -38,7 +38,7 @@ EXPECTED = "expected columns like client, op, key, value, result, start, end"
 
 @dataclass(slots=True)
 class Columns:
-    """The place of each role in a row, and the units of the times where names have them."""
+    """The column index of each role, and the time units that column names specify."""
 
     places: dict[str, int]
     units_ns: dict[str, int]
@@ -50,35 +50,35 @@ class Columns:
 
 @dataclass(slots=True)
 class _Named:
-    """What a column can be by its name, the likeliest first."""
+    """A column and the roles that its name allows, most likely first."""
 
     place: int
     roles: list[str]
-    rank: int  # of the name among those of its first role: "start" comes before "ts"
+    rank: int  # position among the names of its first role: "start" comes before "ts"
     unit_ns: int | None
 
 
 def recognized(names: Sequence[str]) -> Columns:
-    """Return the roles of columns, each for one column. The others are no part of a history."""
-    found = Columns({}, {}, [])
-    # Who can be one thing only comes first: "return" is a time, unless there is an "end".
+    """Assign each role to at most one column. The remaining columns are listed as unused."""
+    columns = Columns({}, {}, [])
+    # Unambiguous columns are assigned first: "return" is a time, unless there is an "end".
     for column in sorted(
         (_named(place, name) for place, name in enumerate(names)),
-        key=lambda each: (len(each.roles), each.rank, each.place),
+        key=lambda named: (len(named.roles), named.rank, named.place),
     ):
-        role = next((each for each in column.roles if each not in found.places), None)
+        role = next((role for role in column.roles if role not in columns.places), None)
         if role is None:
-            found.unused.append(names[column.place].strip())
+            columns.unused.append(names[column.place].strip())
             continue
-        found.places[role] = column.place
+        columns.places[role] = column.place
         if column.unit_ns is not None:
-            found.units_ns[role] = column.unit_ns
-    found.unused = [each for each in found.unused if each]
-    return found
+            columns.units_ns[role] = column.unit_ns
+    columns.unused = [name for name in columns.unused if name]
+    return columns
 
 
 def lacking(columns: Columns) -> str | None:
-    """Return what is missing for a history of operations, None if nothing is."""
+    """Return a message that names the missing required columns, or None."""
     missing = []
     if "operation" not in columns:
         missing.append("what was done (op)")
@@ -90,18 +90,25 @@ def lacking(columns: Columns) -> str | None:
 
 
 def _named(place: int, name: str) -> _Named:
-    words = [each for each in re.split(r"[-()\[\]]+", plain(name)) if each]
+    words = [part for part in re.split(r"[-()\[\]]+", plain(name)) if part]
     unit_ns = None
     if len(words) > 1:
         unit_ns = _UNITS_NS.get(_SPELLED.get(words[-1], words[-1]))
         if unit_ns is not None:
             words.pop()
-    kept = [each for each in words if each not in _FILLING] or words[:1]
+    significant = [part for part in words if part not in _FILLING] or words[:1]
     # "Request method" is a method, "start of call" a start.
-    word = next((each for each in ("-".join(kept), *kept[::-1]) if _roles(each)), "")
+    word = next(
+        (
+            candidate
+            for candidate in ("-".join(significant), *significant[::-1])
+            if _roles(candidate)
+        ),
+        "",
+    )
     roles = _roles(word)
     if len(words) > 1 and not {*words}.isdisjoint(_OF_TIMES):
-        roles = [each for each in roles if each in ("start", "end", "duration")] or roles
+        roles = [role for role in roles if role in ("start", "end", "duration")] or roles
     return _Named(place, roles, ROLES[roles[0]].index(word) if roles else 0, unit_ns)
 
 

@@ -1,7 +1,7 @@
-"""EDN, as far as histories need it (github.com/edn-format/edn), with the place of every problem.
+"""The subset of EDN that histories need (github.com/edn-format/edn), with error positions.
 
-Most maps and vectors of a history hold scalars only, and ``str.split`` finds those sooner than any
-regular expression: such a collection is one token, as is a run of scalars.
+Most maps and vectors of a history contain only scalars, which ``str.split`` separates faster than
+any regular expression. So such a collection is one token, as is a run of scalars.
 """
 
 import re
@@ -27,14 +27,14 @@ _NUMBER = re.compile(r"([+-]?\d+)(\.\d*)?([eE][+-]?\d+)?[NM]?", re.ASCII)
 _NAMED = {"nil": None, "true": True, "false": False}
 _ESCAPES = {"n": "\n", "t": "\t", "r": "\r", "\\": "\\", '"': '"'}
 _DEPTH_MAX = 100
-_DIGITS_MAX = 4_000  # Python makes no integers of more; they stay texts, and differ all the same
+_DIGITS_MAX = 4_000  # Python limits int(); longer numbers stay strings, and remain distinct
 _SCALARS_KEPT_MAX = 100_000
 
 
 class Reader:
-    """Reads the forms of a text one after the other.
+    """Parses the EDN forms of a text in sequence.
 
-    A keyword keeps its colon, so ``:a`` is not ``"a"``. A tag is dropped.
+    A keyword keeps its colon, so ``:a`` is not ``"a"``. Tags are dropped.
     """
 
     def __init__(self, text: str, place: str) -> None:
@@ -53,15 +53,15 @@ class Reader:
         return None
 
     def records(self) -> Iterator[tuple[int, Any]]:
-        """Yield (line, form) for each form at the top, or in a vector or list there."""
+        """Yield (line, form) for each form at the top level or in a top-level vector or list."""
         line, counted = 1, 0
-        around: list[re.Match[str]] = []
+        enclosing: list[re.Match[str]] = []
         forms: list[Any] = []
         for token in self._tokens:
             if token.lastgroup == "open" and token["open"] in ("[", "("):
-                around.append(token)
-            elif around and token.lastgroup == "close":
-                self._close(around.pop(), token)
+                enclosing.append(token)
+            elif enclosing and token.lastgroup == "close":
+                self._close(enclosing.pop(), token)
             else:
                 self._take(token, forms, 0)
                 at = token.start(token.lastindex or 0)
@@ -70,11 +70,11 @@ class Reader:
                 for form in forms:
                     yield line, form
                 forms.clear()
-        if around:
-            raise self._endless(around[-1])
+        if enclosing:
+            raise self._endless(enclosing[-1])
 
     def _take(self, token: re.Match[str], forms: list[Any], depth: int) -> None:
-        """Add the forms that ``token`` begins, which may be none."""
+        """Append the zero or more forms that start at ``token`` to ``forms``."""
         match token.lastgroup:
             case "flat":
                 text = token["flat"]
@@ -95,22 +95,22 @@ class Reader:
             case "close":
                 raise self._problem(token, f"{token['close']!r} closes nothing, expected a value")
             case "broken":
-                found = token["broken"]
-                words = "the text never ends" if found == '"' else f"{found!r} begins no EDN value"
-                raise self._problem(token, f"{words}, expected one")
+                char = token["broken"]
+                message = "the text never ends" if char == '"' else f"{char!r} begins no EDN value"
+                raise self._problem(token, f"{message}, expected one")
 
     def _after_dropped(self, token: re.Match[str], depth: int) -> list[Any]:
-        """Return what is left of the forms that had to be read to drop what ``token`` says.
+        """Skip the forms that ``token`` discards; return any further forms parsed with them.
 
-        ``#_ #_ a b`` drops both, so it is enough to count them.
+        ``#_ #_ a b`` discards both forms, so counting the markers is enough.
         """
         dropped, following = 1, list[Any]()
         while len(following) < dropped:
-            each = self._next(token)
-            if each.lastgroup == "dropped":
+            next_token = self._next(token)
+            if next_token.lastgroup == "dropped":
                 dropped += 1
             else:
-                self._take(each, following, depth)
+                self._take(next_token, following, depth)
         return following[dropped:]
 
     def _collection(self, opening: re.Match[str], depth: int) -> Any:
@@ -140,7 +140,7 @@ class Reader:
             return dict(zip(map(hashable, forms[::2]), forms[1::2], strict=True))
 
     def _next(self, inside: re.Match[str]) -> re.Match[str]:
-        """Return the next token, which there must be because of ``inside``."""
+        """Return the next token. Raises ConfigError, located at ``inside``, if the text ends."""
         token = next(self._tokens, None)
         if token is None:
             raise self._endless(inside)
@@ -152,8 +152,8 @@ class Reader:
             raise self._problem(closing, f"found {closing['close']!r}, expected {expected!r}")
 
     def _endless(self, token: re.Match[str]) -> ConfigError:
-        words = f"the file ends inside what begins here with {token[token.lastindex or 0]!r}"
-        return self._problem(token, words)
+        message = f"the file ends inside what begins here with {token[token.lastindex or 0]!r}"
+        return self._problem(token, message)
 
     def _problem(self, token: re.Match[str], words: str) -> ConfigError:
         at = token.start(token.lastindex or 0)
@@ -163,14 +163,14 @@ class Reader:
 
 
 class _Scalars(dict[str, Any]):
-    """What scalars mean, by their text: most of a history says the same few again and again."""
+    """Cache of parsed scalars by their text: a history mostly repeats the same few."""
 
     def __missing__(self, text: str) -> Any:
         number = _NUMBER.fullmatch(text)
         value: Any = text
         if number is not None and len(text) <= _DIGITS_MAX:
-            whole = number[2] is None and number[3] is None
-            value = int(number[1]) if whole else float(text.rstrip("NM"))
+            is_integer = number[2] is None and number[3] is None
+            value = int(number[1]) if is_integer else float(text.rstrip("NM"))
         if len(self) < _SCALARS_KEPT_MAX:
             self[text] = value
         return value
@@ -181,7 +181,7 @@ def _unescaped(escape: re.Match[str]) -> str:
 
 
 def hashable(value: Any) -> Any:
-    """Return a form that can be in a set or a key of a map."""
+    """Return a hashable equivalent of a form, for use as a set element or map key."""
     if isinstance(value, dict):
         return tuple(sorted(map(hashable, value.items()), key=str))
     if isinstance(value, list | tuple):
@@ -190,13 +190,13 @@ def hashable(value: Any) -> Any:
 
 
 class Keyword(str):
-    """A text that is not quoted in EDN."""
+    """A string that is written as an EDN keyword, without quotes."""
 
     __slots__ = ()
 
 
 def text_of(value: Any) -> str:
-    """Return a plain value as EDN; texts are quoted, the names in a mapping are keywords."""
+    """Return a plain value as EDN. Strings are quoted, and map keys become keywords."""
     match value:
         case Keyword():
             return f":{value}"
@@ -210,5 +210,5 @@ def text_of(value: Any) -> str:
         case list() | tuple():
             return f"[{' '.join(map(text_of, value))}]"
         case dict():
-            return "{" + ", ".join(f":{name} {text_of(each)}" for name, each in value.items()) + "}"
+            return "{" + ", ".join(f":{name} {text_of(item)}" for name, item in value.items()) + "}"
     return str(value)

@@ -1,8 +1,9 @@
-"""Events that stand one to a line, as all of Jepsen's tools write them: a thousand at a time.
+"""Fast parser for histories with one event per line, as all of Jepsen's tools write them.
 
-Most of EDN is JSON with other signs. So a block of plain lines becomes JSON by replacing texts, and
-``json`` reads that in a quarter of the time that ``edn`` takes (tests/benchmarks/transactions.py).
-A line with a text or a map inside is read on its own, by the exact reader.
+Most of EDN is JSON with different punctuation. So a block of simple lines is converted to JSON by
+string replacement, and ``json`` parses that in a quarter of the time that ``edn`` takes
+(tests/benchmarks/transactions.py). A line with a string or a nested map goes to the full EDN
+parser.
 """
 
 import json
@@ -15,8 +16,8 @@ from replication.exchange.edn import Reader
 
 _BLOCK_CHARACTERS = 1 << 20
 _KEYWORD = re.compile(r":[A-Za-z][\w-]*")
-_MARK = "~"  # for the colon of a keyword that is done
-_TRUTH = ("true", "false")  # Python's are equal to 1 and 0
+_MARK = "~"  # replaces the colon of a keyword that is already converted
+_TRUTH = ("true", "false")  # Python's booleans compare equal to 1 and 0
 _SIGNS = (
     ("{", "["),
     ("}", "]"),
@@ -30,13 +31,13 @@ _SIGNS = (
 
 
 class NotLinesError(Exception):
-    """The text has other lines than events."""
+    """The text is not in the one-event-per-line form that this module parses."""
 
 
 def events(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield (line, event) of EDN, whose keywords keep their colons, or of JSON.
+    """Yield (line, event) from EDN or JSON. EDN keywords keep their colons.
 
-    Raise NotLinesError if an event spans lines, or is none.
+    Raises NotLinesError if an event spans lines, or a line is not an event.
     """
     keywords: dict[str, str] = {}
     for first, block in _blocks(text):
@@ -50,7 +51,7 @@ def events(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
 
 
 def _blocks(text: str) -> Iterator[tuple[int, str]]:
-    """Yield whole lines, about a megabyte at a time, with the number of the first."""
+    """Yield (first line number, block) for blocks of whole lines of about a megabyte."""
     begin, line = 0, 1
     while begin < len(text):
         end = text.find("\n", begin + _BLOCK_CHARACTERS)
@@ -61,14 +62,14 @@ def _blocks(text: str) -> Iterator[tuple[int, str]]:
 
 
 def _of_json(lines: list[str], first: int) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield events of JSON lines, or of an array with one in each."""
-    found = {number: line.strip(" \t[,]") for number, line in enumerate(lines, first)}
-    numbers = [number for number, line in found.items() if line]
+    """Yield the events of JSON Lines, or of an array with one event per line."""
+    stripped = {number: line.strip(" \t[,]") for number, line in enumerate(lines, first)}
+    numbers = [number for number, line in stripped.items() if line]
     try:
-        records = json.loads(f"[{','.join(found[number] for number in numbers)}]")
+        records = json.loads(f"[{','.join(stripped[number] for number in numbers)}]")
     except ValueError:
         raise NotLinesError from None
-    if len(records) != len(numbers) or not all(isinstance(each, dict) for each in records):
+    if len(records) != len(numbers) or not all(isinstance(record, dict) for record in records):
         raise NotLinesError
     yield from zip(numbers, records, strict=True)
 
@@ -85,34 +86,34 @@ def _of_edn(
             numbers.append(number)
         elif line.strip() and not line.lstrip().startswith(";"):
             others[number] = _alone(line, number, place)
-    found = _decoded("\n".join(plain), keywords) if plain else []
-    if found is None or len(found) != len(plain):
-        found = [_alone(line, number, place) for line, number in zip(plain, numbers, strict=True)]
-    events = zip(numbers, found, strict=True)
-    yield from sorted([*events, *others.items()], key=lambda each: each[0]) if others else events
+    decoded = _decoded("\n".join(plain), keywords) if plain else []
+    if decoded is None or len(decoded) != len(plain):
+        decoded = [_alone(line, number, place) for line, number in zip(plain, numbers, strict=True)]
+    events = zip(numbers, decoded, strict=True)
+    yield from sorted([*events, *others.items()], key=lambda pair: pair[0]) if others else events
 
 
 def _is_special(line: str) -> bool:
-    """Return whether more than signs differ from JSON: a text, or a map inside."""
+    """Return whether the line has a string or a nested map, and so needs the full parser."""
     return '"' in line or line.count("{") > 1
 
 
 def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | None:
-    """Return the events of plain lines, None if they are not that plain."""
+    """Return the events of simple lines, or None if the conversion to JSON fails."""
     if _MARK in block:
         return None
-    for again in (False, True):
-        if again:  # a keyword that was not met before
-            keywords.update({each: f'"{_MARK}{each[1:]}"' for each in set(_KEYWORD.findall(block))})
+    for retry in (False, True):
+        if retry:  # the block may have a new keyword
+            keywords.update({word: f'"{_MARK}{word[1:]}"' for word in set(_KEYWORD.findall(block))})
         text = block
-        # The longest first: one may begin like another.
+        # Longest first: one keyword may be a prefix of another.
         for keyword in sorted(keywords, key=len, reverse=True):
             text = text.replace(keyword, keywords[keyword])
-        for sign, other in _SIGNS:
-            text = text.replace(sign, other)
+        for edn_text, json_text in _SIGNS:
+            text = text.replace(edn_text, json_text)
         try:
             records = json.loads(f"[{text}]")
-            return [dict(zip(each[::2], each[1::2], strict=True)) for each in records]
+            return [dict(zip(record[::2], record[1::2], strict=True)) for record in records]
         except (TypeError, ValueError):
             continue
     return None
@@ -120,9 +121,9 @@ def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | Non
 
 def _alone(line: str, number: int, place: str) -> dict[str, Any]:
     try:
-        found = [form for _, form in Reader(line, place).records()]
+        forms = [form for _, form in Reader(line, place).records()]
     except ConfigError:
         raise NotLinesError from None
-    if len(found) != 1 or not isinstance(found[0], dict):
+    if len(forms) != 1 or not isinstance(forms[0], dict):
         raise NotLinesError
-    return found[0]
+    return forms[0]

@@ -1,7 +1,7 @@
-"""Events of Jepsen's family of tools, paired into calls.
+"""Pairs Jepsen-style invocation and completion events into calls.
 
-An event has a type (invoke, ok, fail, info), a function, a value and a process. A process has one
-operation under way; ``info`` ends nothing for certain, and its process never comes back.
+An event has a type (invoke, ok, fail, info), a function, a value and a process. A process has at
+most one pending operation. ``info`` means that the outcome is unknown; its process is not reused.
 """
 
 from collections.abc import Callable, Iterable
@@ -17,20 +17,21 @@ from replication.exchange.names import NAMES, OPERATIONS, operation
 from replication.exchange.times import Clock, ranks
 from replication.history import Outcome
 
-Records: TypeAlias = Callable[[], Iterable[tuple[int, Any]]]  # (line, record), from the beginning
+# Yields (line, record), from the start on each call.
+Records: TypeAlias = Callable[[], Iterable[tuple[int, Any]]]
 
 PROBLEMS_MAX = 10
 _KINDS = ("invoke", "ok", "fail", "info")
 _TYPES = {text: kind for kind in _KINDS for text in (kind, f":{kind}")}
 _NEMESIS = (":nemesis", "nemesis")
-# The error of our own exports for a compare-and-set that was refused. Elsewhere a failed one says
-# nothing of the value.
+# The error with which our exports mark a compare-and-set whose comparison failed. In other
+# histories a failed compare-and-set implies nothing about the value.
 ANOTHER_VALUE = "another-value"
 _REFUSED = (ANOTHER_VALUE, f":{ANOTHER_VALUE}")
 
 
 class Fields(NamedTuple):
-    """What a form calls the parts of an event."""
+    """The field names of an event in one format."""
 
     type: str = "type"
     f: str = "f"
@@ -42,7 +43,7 @@ class Fields(NamedTuple):
 
 
 JSON = Fields()
-EDN = Fields(*(f":{each}" for each in JSON))
+EDN = Fields(*(f":{name}" for name in JSON))
 
 
 def is_event(record: Any, fields: Fields) -> bool:
@@ -55,19 +56,19 @@ def is_event(record: Any, fields: Fields) -> bool:
 
 
 def paired(records: Records, place: str, fields: Fields, *, recorders: int | None = None) -> Calls:
-    """Return the operations of events; arguments and results are their values as they stand.
+    """Pair events into operations, with their raw values as arguments and results.
 
-    A file is mostly written by one recorder, and then the order of its lines is that of time. Where
-    times run backwards it was put together from several, and the times count. Without times it is
-    said, unless there was one of the ``recorders`` for sure.
+    A file usually has one recorder, so line order is time order. If timestamps decrease, the file
+    was merged from several recorders, and the timestamps define the order. Missing timestamps are
+    reported in a note, unless ``recorders`` is known to be 1.
     """
     pairing = _Pairing(place, fields)
     pairing.take(records())
     clock = pairing.clock
     if clock.backwards and clock.missing is not None:
-        words = "the lines run backwards in time"
+        cause = "the lines run backwards in time"
         raise ConfigError(
-            [f"{place}:{clock.backwards}: {words}, and line {clock.missing} has no time to sort it"]
+            [f"{place}:{clock.backwards}: {cause}, and line {clock.missing} has no time to sort it"]
         )
     if clock.backwards:
         if pairing.problems or pairing.runs_back:
@@ -83,12 +84,12 @@ def paired(records: Records, place: str, fields: Fields, *, recorders: int | Non
 
 
 class _Pairing:
-    """Calls in the order in which they were invoked, with the times of their events."""
+    """Collects calls in invocation order, with the timestamps of their events."""
 
     def __init__(self, place: str, fields: Fields) -> None:
         self.clock = Clock()
         self.problems: list[str] = []
-        self.runs_back = False  # whether the events of one process do
+        self.runs_back = False  # whether timestamps decrease within one process
         self._place = place
         self._fields = fields
         self._calls: list[Call] = []
@@ -105,8 +106,8 @@ class _Pairing:
         names: dict[Any, str] = {**OPERATIONS}
         for position, (line, record) in enumerate(records):
             if not isinstance(record, dict):
-                found = in_words(comparable(record))
-                self._problem(line, f"expected a map with {', '.join(fields[:4])}, found {found}")
+                actual = in_words(comparable(record))
+                self._problem(line, f"expected a map with {', '.join(fields[:4])}, found {actual}")
                 continue
             process = record.get(fields.process)
             if process in _NEMESIS:
@@ -118,28 +119,28 @@ class _Pairing:
                 if kind is None or name is None:
                     continue
             at = read(record.get(fields.time), line, self._place)
-            whose = (
+            caller = (
                 question(name, record.get(fields.value))
                 if process is None
                 else str(process).removeprefix(":")
             )
             if at is not None:
-                self.runs_back |= self._last.get(whose, at) > at
-                self._last[whose] = at
+                self.runs_back |= self._last.get(caller, at) > at
+                self._last[caller] = at
             if kind == "invoke":
-                self._begin(position, line, process, whose, name, record, at)
+                self._begin(position, line, process, caller, name, record, at)
             else:
-                self._end(position, line, whose, name, kind, record, at)
+                self._end(position, line, caller, name, kind, record, at)
 
     def _rarely(self, line: int, record: dict[Any, Any]) -> tuple[str | None, str | None]:
-        """Return type and operation of an event whose names are not the usual ones."""
+        """Return type and operation of an event with unusual names; report invalid ones."""
         fields = self._fields
         kind, name = record.get(fields.type), record.get(fields.f)
         if name is None and is_transaction(record.get(fields.value)):
             name = "txn"  # Elle's histories of transactions leave it out
         if kind is None or name is None:
             wanted = {"type": kind, "f": name}
-            missing = " and ".join(each for each, found in wanted.items() if found is None)
+            missing = " and ".join(field for field, value in wanted.items() if value is None)
             self._problem(line, f"an event without {missing}, expected {', '.join(fields[:4])}")
         elif kind not in _TYPES:
             self._problem(line, f"the type is {in_words(kind)}, expected {', '.join(_KINDS)}")
@@ -161,21 +162,21 @@ class _Pairing:
         at: float | None,
     ) -> None:
         fields = self._fields
-        before = self._under_way.get(whose)
-        if before is not None:
-            who = "somebody" if process is None else f"process {process}"
+        pending = self._under_way.get(whose)
+        if pending is not None:
+            subject = "somebody" if process is None else f"process {process}"
             self._problem(
                 line,
-                f"{who} invokes again, expected the end of what it invoked in line "
-                f"{self._calls[before].line}",
+                f"{subject} invokes again, expected the end of what it invoked in line "
+                f"{self._calls[pending].line}",
             )
         self._under_way[whose] = len(self._calls)
         self._begins.append(at)
         self._ends.append(None)
         key = comparable(record[fields.key]) if fields.key in record else None
-        by = None if process is None else whose
+        caller = None if process is None else whose
         argument = record.get(fields.value)
-        call = Call(by, name, argument, UNREAD, key, position, None, Outcome.UNKNOWN, line)
+        call = Call(caller, name, argument, UNREAD, key, position, None, Outcome.UNKNOWN, line)
         self._calls.append(call)
 
     def _end(
@@ -188,13 +189,13 @@ class _Pairing:
         record: Any,
         at: float | None,
     ) -> None:
-        number = self._under_way.pop(whose, None)
-        if number is None:
-            who = f"process {whose}" if isinstance(whose, str) else "somebody"
-            self._problem(line, f"{who} completes {name}, expected an invoke of it before")
+        index = self._under_way.pop(whose, None)
+        if index is None:
+            subject = f"process {whose}" if isinstance(whose, str) else "somebody"
+            self._problem(line, f"{subject} completes {name}, expected an invoke of it before")
             return
-        call = self._calls[number]
-        call.end_line, self._ends[number] = line, at
+        call = self._calls[index]
+        call.end_line, self._ends[index] = line, at
         if kind == "info":
             return
         call.complete_ns, call.result = position, record.get(self._fields.value)
@@ -208,7 +209,7 @@ class _Pairing:
             raise ConfigError(self.problems)
 
     def go_by_time(self) -> None:
-        """Let the times of the events stand for their positions."""
+        """Order the calls by their timestamps instead of their positions in the file."""
         rank = ranks([*self._begins, *self._ends])
         for call, begin, end in zip(self._calls, self._begins, self._ends, strict=True):
             assert begin is not None, "every event has a time"
@@ -227,6 +228,6 @@ class _Pairing:
         if self._nemesis:
             self._notes.append(f"{plural(self._nemesis, 'event')} of the nemesis left out")
         if untimed and self.clock.missing is not None:
-            some = f"line {self.clock.missing} has" if self.clock.known else "the events have"
-            self._notes.append(f"{some} no time: the order of the lines counts")
+            subject = f"line {self.clock.missing} has" if self.clock.known else "the events have"
+            self._notes.append(f"{subject} no time: the order of the lines counts")
         return Calls(self._calls, self._notes)

@@ -1,4 +1,4 @@
-"""Our histories for the checkers of others."""
+"""Export of our histories for external checkers."""
 
 import json
 from collections.abc import Callable, Iterator
@@ -20,13 +20,13 @@ _TYPES = {Outcome.OK: "ok", Outcome.FAIL: "fail", Outcome.UNKNOWN: "info"}
 
 
 def export(history: History, form: str) -> str:
-    """Return the operations of a side as ``form``, one of ``FORMATS``.
+    """Return the operations of a history in the format ``form``, one of ``FORMATS``.
 
-    A value is what was written, a delete writes nothing (nil). Keys are pairs with the values, as
-    in jepsen.independent. Updates that the store merges are additions to a counter or a set.
-    Raises ConfigError where the form cannot say what happened.
+    A write carries the written value, and a delete writes nil. Values are paired with their keys,
+    as in jepsen.independent. Updates that the store merges become additions to a counter or a set.
+    Raises ConfigError if the format cannot express the history.
     """
-    siblings = [each for each in history.operations if len(each.live) > 1]
+    siblings = [op for op in history.operations if len(op.live) > 1]
     if siblings:
         raise ConfigError(
             [
@@ -38,34 +38,36 @@ def export(history: History, form: str) -> str:
 
 
 def _records(history: History) -> Iterator[dict[str, Any]]:
-    """Yield events as Jepsen has them. Overlapping operations of a client get processes of their
-    own, and so does what follows an operation of unknown outcome.
+    """Yield the operations as Jepsen events.
+
+    Overlapping operations of a client get separate processes. A process is not reused after an
+    operation of unknown outcome.
     """
-    moments: list[tuple[int, int, int, str, Operation]] = []
-    for each in history.operations:
+    events: list[tuple[int, int, int, str, Operation]] = []
+    for op in history.operations:
         # In the same nanosecond invocations come first.
-        moments.append((each.invoke_ns, 0, each.index, "invoke", each))
-        if each.complete_ns is not None:
-            moments.append((each.complete_ns, 1, each.index, _TYPES[each.outcome], each))
-    moments.sort(key=lambda each: each[:3])
+        events.append((op.invoke_ns, 0, op.index, "invoke", op))
+        if op.complete_ns is not None:
+            events.append((op.complete_ns, 1, op.index, _TYPES[op.outcome], op))
+    events.sort(key=lambda event: event[:3])
     values = _Values(history)
     count = 0
     process: dict[int, int] = {}
     idle: list[int] = []
-    for index, (time_ns, _, _, kind, operation) in enumerate(moments):
+    for index, (time_ns, _, _, kind, operation) in enumerate(events):
         if kind == "invoke":
             if not idle:
                 idle.append(count)
                 count += 1
             process[operation.index] = idle.pop()
-        mine = process[operation.index]
+        process_id = process[operation.index]
         if kind in ("ok", "fail"):
-            idle.append(mine)
+            idle.append(process_id)
         record = {
             "index": index,
             "time": time_ns,
             "type": Keyword(kind),
-            "process": mine,
+            "process": process_id,
             "f": Keyword("add" if operation.update else _FUNCTIONS[operation.kind]),
             "value": [operation.key, values.of(operation, kind)],
         }
@@ -75,11 +77,11 @@ def _records(history: History) -> Iterator[dict[str, Any]]:
 
 
 class _Values:
-    """What operations write and read, as the model of their workload has it."""
+    """The values that operations write and read, in the data model of their workload."""
 
     def __init__(self, history: History) -> None:
-        self._written = {each.write_id: _written(each) for each in history.operations}
-        self._merged = next((each.update for each in history.operations if each.update), None)
+        self._written = {op.write_id: _written(op) for op in history.operations}
+        self._merged = next((op.update for op in history.operations if op.update), None)
 
     def of(self, operation: Operation, kind: str) -> Any:
         if operation.kind is OperationKind.COMPARE_AND_SET:
@@ -116,22 +118,22 @@ def _json(history: History) -> str:
 
 
 def _porcupine(history: History) -> str:
-    """Lines of Porcupine's key-value logs. They know get and put, and a missing key as ""."""
+    """Return a Porcupine key-value log. It has only get and put; a missing key reads as ""."""
     lines = []
     for record in _records(history):
         if record["f"] in ("cas", "add"):
-            lacking = "compare-and-set" if record["f"] == "cas" else "counters and sets"
-            raise ConfigError([f"Porcupine's key-value log has no {lacking}: take edn"])
+            unsupported = "compare-and-set" if record["f"] == "cas" else "counters and sets"
+            raise ConfigError([f"Porcupine's key-value log has no {unsupported}: take edn"])
         key, value = record["value"]
-        asked = record["f"] == "read" and record["type"] == "invoke"
-        said = {
+        invokes_read = record["f"] == "read" and record["type"] == "invoke"
+        event = {
             "process": record["process"],
             "type": record["type"],
             "f": Keyword("get" if record["f"] == "read" else "put"),
             "key": key,
-            "value": None if asked else value or "",
+            "value": None if invokes_read else value or "",
         }
-        lines.append(f"{text_of(said)}\n")
+        lines.append(f"{text_of(event)}\n")
     return "".join(lines)
 
 

@@ -1,7 +1,8 @@
-"""Our own JSON Lines at speed: a million operations into columns, without an object for each.
+"""Fast loader for our JSON Lines: a million operations into columns, without an object each.
 
-msgspec decodes the fields that are asked for and skips the rest: a sixth of what ``json`` takes
-(tests/benchmarks/checkers.py). What contradicts itself is read again, as operations, for its story.
+msgspec decodes only the declared fields, in a sixth of the time that ``json`` takes
+(tests/benchmarks/checkers.py). Keys with a violation are read again as full operations, to explain
+the violation.
 """
 
 import json
@@ -51,18 +52,19 @@ _LINE = msgspec.json.Decoder(_Operation | _Header | _Fault)
 
 
 class Loaded:
-    """Acknowledged reads and all writes of ``history.jsonl`` that may have happened, as columns.
+    """The acknowledged reads and possibly applied writes of ``history.jsonl``, as columns.
 
-    A value is the hash of its write id, then numbered. Should two writes have the same, they are
-    ``contradictions(...).repeated`` and their key is judged by its operations: nothing rests on
-    luck but a read of a write that is missing (one in 2^44 for a million operations).
+    Values are hashes of write IDs, renumbered densely. If two writes collide, they appear in
+    ``contradictions(...).repeated`` and their key is checked from the full operations. A collision
+    can therefore hide only a read of a write that is missing from the history (probability 2^-44
+    for a million operations).
 
-    Raises ConfigError with line, column where it is known, and what was expected.
+    Raises ConfigError with the line, the column if known, and the expected input.
     """
 
     def __init__(self, lines: Iterable[bytes], place: str) -> None:
-        self.keys: defaultdict[str, int] = defaultdict(count().__next__)  # as they are numbered
-        self.apart: set[str] = set()  # columns cannot judge compare-and-set and several values
+        self.keys: defaultdict[str, int] = defaultdict(count().__next__)  # key to number
+        self.apart: set[str] = set()  # keys with CAS or siblings, which columns cannot check
         self._tally: Counter[tuple[OperationKind, Outcome]] = Counter()
         self._line = 0
         try:
@@ -110,15 +112,17 @@ class Loaded:
 
     @property
     def coverage(self) -> Coverage:
-        """What was read."""
-        found = counted(self._tally, len(self.keys.keys() | self.apart))
-        found.by_outcome = {name: amount for name, amount in found.by_outcome.items() if amount}
-        return found
+        """Counts of the loaded operations and keys."""
+        coverage = counted(self._tally, len(self.keys.keys() | self.apart))
+        coverage.by_outcome = {
+            name: amount for name, amount in coverage.by_outcome.items() if amount
+        }
+        return coverage
 
 
 def _numbered(hashes: Ints) -> Ints:
     known, numbers = np.unique(hashes, return_inverse=True)
-    # No string's hash is -1, so that stands for the initial value; it is somewhere in the order.
+    # No string hashes to -1, so -1 marks the initial value. It sorts among the other hashes.
     initial = np.searchsorted(known, INITIAL_VALUE)
     if initial < len(known) and known[initial] == INITIAL_VALUE:
         numbers = np.where(numbers == initial, INITIAL_VALUE, numbers - (numbers > initial))
@@ -126,16 +130,16 @@ def _numbered(hashes: Ints) -> Ints:
 
 
 def judge_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: Budget) -> Finding:
-    """Return whether a history of our own is linearizable, key by key.
+    """Check whether a history in our own format is linearizable, key by key.
 
-    ``lines`` gives the file from its beginning, as often as it is called.
+    Each call of ``lines`` must return the file from its start.
     """
     loaded = Loaded(lines(), place)
-    found = contradictions(loaded.columns)
-    rows = {row for several in found.rows for row in several} | set(found.repeated.tolist())
+    violations = contradictions(loaded.columns)
+    rows = {row for group in violations.rows for row in group} | set(violations.repeated.tolist())
     names = list(loaded.keys)
-    left = {names[loaded.columns.key[row]] for row in rows} | loaded.apart
-    view = View(_history(lines() if left else (), place, left))
+    recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.apart
+    view = View(_history(lines() if recheck else (), place, recheck))
     finding = linearizability.judge(view, loaded.coverage, budget)
     return conclude_file(finding, view.problems[:3])
 
@@ -143,7 +147,7 @@ def judge_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: Budget
 def _history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:
     """Return a history of the operations on ``keys``. The index of an operation is its line."""
     promises = Promises("", one_order=True, durable=True, fresh=True)
-    # Where a header is missing, nothing is known of nodes, clients and times.
+    # Without a header, nodes, clients and times are unknown.
     history = History("leader", "", place, promises, False, 0, [], {}, 0, 0, 0, 0, 0)
     for number, raw in enumerate(lines, 1):
         line, where = _LINE.decode(raw), f"{place}:{number}"
@@ -156,11 +160,11 @@ def _history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:
 
 
 def _problem(where: str, error: Exception) -> ConfigError:
-    """Say where. msgspec names a byte of the line, or the path of a field of the wrong type."""
-    words = str(error)
-    before, byte, position = words.partition("(byte ")
+    """Return a located error. msgspec gives a byte offset, or the path of a mistyped field."""
+    message = str(error)
+    before, byte, position = message.partition("(byte ")
     if byte:
-        said = before.strip().removeprefix("JSON is malformed: ")
+        reason = before.strip().removeprefix("JSON is malformed: ")
         column = int(position.rstrip(")")) + 1
-        return ConfigError([f"{where}: column {column}: {said}, expected one JSON object"])
-    return ConfigError([f"{where}: {words[:1].lower()}{words[1:]}"])
+        return ConfigError([f"{where}: column {column}: {reason}, expected one JSON object"])
+    return ConfigError([f"{where}: {message[:1].lower()}{message[1:]}"])

@@ -1,4 +1,4 @@
-"""JSON with the lines of its records: an array, JSON lines, or objects as jq prints them."""
+"""JSON records with line numbers, from an array, JSON Lines, or objects as jq prints them."""
 
 import json
 import re
@@ -8,13 +8,13 @@ from typing import Any
 from replication.errors import ConfigError
 
 _BETWEEN = re.compile(r"[\s,]*")
-_DIGITS_MAX = 4_000  # Python makes no integers of more; they stay texts, and differ all the same
+_DIGITS_MAX = 4_000  # Python limits int(); longer numbers stay strings, and remain distinct
 
 
 def records(text: str, place: str) -> Iterator[tuple[int, Any]]:
-    """Yield (line, record) for each object at the top, or in an array there.
+    """Yield (line, record) for each object at the top level or in a top-level array.
 
-    If all stand in one line, their numbers are yielded instead: see ``is_one_line``.
+    If the text is a single line (``is_one_line``), the record number replaces the line number.
 
     Raises ConfigError with line and column.
     """
@@ -40,7 +40,7 @@ def records(text: str, place: str) -> Iterator[tuple[int, Any]]:
             raise _problem(text, error.pos, place, error.msg) from None
         except RecursionError:
             raise _problem(text, at, place, "nested too deeply") from None
-        except ValueError:  # more digits than Python turns into a number
+        except ValueError:  # more digits than int() accepts
             record, at = json.JSONDecoder(parse_int=_integer).raw_decode(text, at)
         number += 1
         yield number if one_line else line, record

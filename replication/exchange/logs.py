@@ -1,4 +1,4 @@
-"""Logs with an operation in some of their lines: jepsen.log, history.txt, Porcupine's."""
+"""Text logs with operations among other lines: jepsen.log, history.txt, Porcupine's logs."""
 
 import re
 from collections.abc import Iterator
@@ -22,25 +22,25 @@ def is_log(text: str) -> bool:
 
 
 def is_porcupines(text: str) -> bool:
-    """Return whether the log is one of those that came with Porcupine (``jepsen.util - ...``).
+    """Return whether the log has the format of those shipped with Porcupine (``jepsen.util - ``).
 
-    Their failed compare-and-sets had met another value.
+    In those logs, a failed compare-and-set means that the register had another value.
     """
     return _OLD.search(text) is not None
 
 
 def records(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield the operations of a log; its other lines are no part of the history."""
+    """Yield the operations of a log, and skip its other lines."""
     for number, line in enumerate(text.splitlines(), 1):
-        found = _LINE.match(line)
-        if found is not None:
-            value = _value(found["value"] or "", f"{place}:{number}", found.start("value"))
+        match = _LINE.match(line)
+        if match is not None:
+            value = _value(match["value"] or "", f"{place}:{number}", match.start("value"))
             yield (
                 number,
                 {
-                    "process": found["process"],
-                    "type": found["type"],
-                    "f": found["f"],
+                    "process": match["process"],
+                    "type": match["type"],
+                    "f": match["f"],
                     "value": value,
                 },
             )
@@ -52,5 +52,5 @@ def _value(text: str, place: str, column: int) -> Any:
     try:
         return Reader(text, place).first()
     except ConfigError as error:
-        words = error.problems[0].split(": column ", 1)[-1].partition(": ")[2]
-        raise ConfigError([f"{place}: column {column + 1}: {words}"]) from None
+        message = error.problems[0].split(": column ", 1)[-1].partition(": ")[2]
+        raise ConfigError([f"{place}: column {column + 1}: {message}"]) from None

@@ -1,4 +1,4 @@
-"""What operations are, told by their values: a name alone means something else in every tool."""
+"""Infers the semantics of operations from their values, since names differ between tools."""
 
 from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import replace
@@ -13,37 +13,37 @@ from replication.history import Outcome
 _WITHOUT_ARGUMENT = ("read", "dequeue", "drain", "acquire", "release")
 _READS = {"r": "r", "read": "r", "get": "r"}
 _WRITES = {"w": "w", "write": "w", "put": "w", "append": "append"}
-_MICRO = {text: name for each, name in (_READS | _WRITES).items() for text in (each, f":{each}")}
+_MICRO = {text: name for word, name in (_READS | _WRITES).items() for text in (word, f":{word}")}
 _PROBLEMS_MAX = 10
 
 
 def is_transaction(value: Any) -> bool:
     """Return whether ``value`` is a list of [f key value]; a read may lack its value."""
     return isinstance(value, list | tuple) and all(
-        isinstance(each, list | tuple)
-        and len(each) in (2, 3)
-        and isinstance(each[0], str)
-        and each[0] in _MICRO
-        and (len(each) == 3 or _MICRO[each[0]] == "r")
-        for each in value
+        isinstance(op, list | tuple)
+        and len(op) in (2, 3)
+        and isinstance(op[0], str)
+        and op[0] in _MICRO
+        and (len(op) == 3 or _MICRO[op[0]] == "r")
+        for op in value
     )
 
 
 def question(name: str, value: Any) -> Hashable:
-    """Return what was asked, which both events of an operation have in common."""
+    """Return a key for the request that an operation's invocation and completion share."""
     if name != "txn" and not (value and is_transaction(value)):
         return name, None if name == "read" else comparable(value)
     return name, tuple(
-        (each[0], comparable(each[1]), None if _MICRO[each[0]] == "r" else comparable(each[2]))
-        for each in value or ()
+        (op[0], comparable(op[1]), None if _MICRO[op[0]] == "r" else comparable(op[2]))
+        for op in value or ()
     )
 
 
 def understand(found: Calls, place: str, *, refusals: bool = False) -> Calls:
-    """Turn values as they stand in a file into keys, arguments and results.
+    """Convert the raw values of a file into keys, arguments and results.
 
-    ``refusals``: a failed compare-and-set had met another value, as in Porcupine's logs. Otherwise
-    a failed operation never happened and nothing more is known, as in Jepsen's.
+    With ``refusals``, a failed compare-and-set observed another value, as in Porcupine's logs.
+    Otherwise a failed operation had no effect and observed nothing, as in Jepsen's.
     """
     calls = found.calls
     if _are_maps(calls):
@@ -80,25 +80,25 @@ def understand(found: Calls, place: str, *, refusals: bool = False) -> Calls:
 
 
 def _are_maps(calls: Sequence[Call]) -> bool:
-    """Return whether maps are read and written of which each has some of the keys."""
+    """Return whether reads and writes are maps, each of a subset of the keys."""
     written = [call.argument for call in calls if call.name == "write"]
     read = [call.result for call in calls if call.name == "read" and call.outcome is Outcome.OK]
-    maps = [each for each in (*written, *read) if isinstance(each, dict)]
-    wholes = {frozenset(each) for each in written if isinstance(each, dict)}
+    maps = [value for value in (*written, *read) if isinstance(value, dict)]
+    written_key_sets = {frozenset(value) for value in written if isinstance(value, dict)}
     return (
         bool(written)
         and len(maps) == len(written) + len(read)
-        and any(frozenset(each) not in wholes for each in read)
+        and any(frozenset(value) not in written_key_sets for value in read)
         and all(call.name in ("read", "write") and call.key is None for call in calls)
     )
 
 
 def _micro(name: str, value: Any) -> Any:
-    return [[name, key, each] for key, each in value.items()] if isinstance(value, dict) else value
+    return [[name, key, item] for key, item in value.items()] if isinstance(value, dict) else value
 
 
 def _are_transactions(calls: Sequence[Call]) -> bool:
-    """Return whether reads and writes are of several keys at once, whatever they are called."""
+    """Return whether the operations are multi-key transactions, whatever their names."""
     return all(
         call.name in ("read", "write", "txn")
         and call.key is None
@@ -109,7 +109,7 @@ def _are_transactions(calls: Sequence[Call]) -> bool:
 
 
 def _is_key_value_log(calls: Sequence[Call]) -> bool:
-    """Return whether these are gets and puts of texts, as in Porcupine's key-value logs.
+    """Return whether these are gets and puts of strings, as in Porcupine's key-value logs.
 
     A key that was never written reads as "" there.
     """
@@ -122,7 +122,7 @@ def _is_key_value_log(calls: Sequence[Call]) -> bool:
 
 
 def _are_pairs(calls: Sequence[Call]) -> bool:
-    """Return whether every value can be a pair of key and value, as jepsen.independent has them.
+    """Return whether every value can be a [key value] pair, as in jepsen.independent.
 
     A compare-and-set may be [key from to], a delete [key].
     """
@@ -136,7 +136,7 @@ def _are_pairs(calls: Sequence[Call]) -> bool:
 
 
 def _answers(call: Call) -> bool:
-    """Return whether the result can be one of a key: a read may return its elements alone."""
+    """Return whether the result repeats the key, or is a read's collection without the key."""
     return _has_key(call) or (call.name == "read" and is_collection(call.result))
 
 
@@ -150,7 +150,7 @@ def _is_pair(name: str, value: Any) -> bool:
 
 
 def _divide(call: Call, alone: bool) -> None:
-    """Take the key out of the values of both events; reads may return their elements ``alone``."""
+    """Split the key off argument and result. With ``alone``, read results have no key."""
     key, *rest = call.argument
     call.key = comparable(key)
     call.argument = rest if len(rest) == 2 else rest[0] if rest else None
@@ -159,7 +159,7 @@ def _divide(call: Call, alone: bool) -> None:
 
 
 def _is_argument(name: str, value: Any) -> bool:
-    """Return whether an operation can have been invoked with ``value``."""
+    """Return whether ``value`` is a valid argument of the operation ``name``."""
     if name in _WITHOUT_ARGUMENT:
         return value is None
     if name == "txn":
@@ -168,14 +168,14 @@ def _is_argument(name: str, value: Any) -> bool:
 
 
 def _name_by_values(calls: Sequence[Call]) -> None:
-    """Call a write an addition where reads return many of the written values at once."""
+    """Rename writes to additions if reads return collections of the written values."""
     if {call.name for call in calls} != {"read", "write"}:
         return
     results = [call.result for call in calls if call.name == "read" and call.outcome is Outcome.OK]
-    many = [each for each in results if each is not None]
+    non_null = [result for result in results if result is not None]
     if (
-        many
-        and all(map(is_collection, many))
+        non_null
+        and all(map(is_collection, non_null))
         and not any(is_collection(call.argument) for call in calls if call.name == "write")
     ):
         for call in calls:
@@ -188,24 +188,24 @@ def _each_drained(calls: Sequence[Call]) -> Iterator[Call]:
         if call.name != "drain":
             yield call
         elif call.outcome is Outcome.OK and is_collection(call.result):
-            yield from (replace(call, name="dequeue", result=each) for each in call.result)
+            yield from (replace(call, name="dequeue", result=element) for element in call.result)
         else:
             yield replace(call, name="dequeue")
 
 
 def _understand(call: Call, refusals: bool) -> str | None:
-    """Turn the values of both events into what the models know; return what is wrong, or None."""
+    """Normalize argument and result for the models; return an error message, or None."""
     argument, result = call.argument, call.result
     if not _is_argument(call.name, argument) and call.name not in _WITHOUT_ARGUMENT:
         expected = "[from to]" if call.name == "cas" else "a list of [f key value]"
         return f"the value of {call.name} is {in_words(comparable(argument))}, expected {expected}"
-    ended = call.outcome is Outcome.OK
+    succeeded = call.outcome is Outcome.OK
     if call.name == "add" and argument is None:
         argument = 1
     elif call.name == "delete":
         call.name, argument = "write", None
     elif call.name == "txn":
-        known = ended and is_transaction(result)
+        known = succeeded and is_transaction(result)
         call.argument = _micro_operations(result if known else argument, known)
         call.result = UNREAD
         return None
@@ -215,15 +215,15 @@ def _understand(call: Call, refusals: bool) -> str | None:
         and call.outcome is Outcome.FAIL
         and isinstance(result, list | tuple)
     ):
-        call.name = "refused"  # a timeout would stand where the pair does
+        call.name = "refused"  # after a timeout the value would not be the pair
     call.argument = comparable(argument)
-    answers = call.name in ("read", "dequeue") and ended
-    call.result = comparable(result) if answers else UNREAD
+    has_result = call.name in ("read", "dequeue") and succeeded
+    call.result = comparable(result) if has_result else UNREAD
     return None
 
 
 def _micro_operations(value: Any, known: bool) -> tuple[Any, ...]:
-    """Return (f, key, value) of each; what a read returned is ``known`` once it has ended."""
+    """Return (f, key, value) per micro-operation. Read values are UNREAD unless ``known``."""
     return tuple(
         (
             _MICRO[name],

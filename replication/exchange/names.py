@@ -1,4 +1,4 @@
-"""What people call operations and outcomes, whatever the spelling: ``compareAndSet``, ``CAS``."""
+"""Normalization of operation and outcome names in any spelling: ``compareAndSet``, ``CAS``."""
 
 import re
 from typing import Any
@@ -21,18 +21,18 @@ _OPERATIONS = (
 OPERATIONS = {
     text: name
     for name, *others in _OPERATIONS
-    for each in (name, *others)
-    for text in (each, f":{each}")
+    for alias in (name, *others)
+    for text in (alias, f":{alias}")
 }
 NAMES = tuple(name for name, *_ in _OPERATIONS)
 
 
 def plain(text: Any) -> str:
-    """Return a name in lower case with hyphens: "compareAndSet", "Compare and_set"."""
-    words = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", str(text).strip().lstrip(":"))
-    return re.sub(r"[\s_./-]+", "-", words).strip("-").lower()
+    """Return a name such as "compareAndSet" or "Compare and_set" in lower case with hyphens."""
+    hyphenated = re.sub(r"(?<=[a-z0-9])(?=[A-Z])", "-", str(text).strip().lstrip(":"))
+    return re.sub(r"[\s_./-]+", "-", hyphenated).strip("-").lower()
 
 
 def operation(text: Any) -> str | None:
-    """Return what an operation does, None if the name is not known."""
+    """Return the canonical name of an operation, or None if the name is unknown."""
     return OPERATIONS.get(plain(text)) if isinstance(text, str) else None

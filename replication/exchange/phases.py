@@ -1,4 +1,4 @@
-"""Two records for each operation, one when it begins and one when it ends, by any name."""
+"""Tables with two rows per operation, its invocation and its completion, under any names."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from typing import Any
@@ -21,12 +21,12 @@ LOOKED_AT = 200  # rows
 
 
 def find_phase(names: Sequence[str], rows: Sequence[tuple[int, Sequence[Any]]]) -> int | None:
-    """Return the column that says whether a record is a beginning or an end, None if none does."""
-    for place, name in enumerate(names):
+    """Return the index of the column that distinguishes invocation from completion, or None."""
+    for index, name in enumerate(names):
         if plain(name) in _NAMES:
-            said = {_phase(row, place) for _, row in rows}
-            if None not in said and {"invoke", "ok"} <= said:
-                return place
+            phases = {_phase(row, index) for _, row in rows}
+            if None not in phases and {"invoke", "ok"} <= phases:
+                return index
     return None
 
 
@@ -37,11 +37,11 @@ def _phase(row: Sequence[Any], place: int) -> str | None:
 def events(
     rows: Iterable[tuple[int, Sequence[Any]]], phase: int, columns: Columns, cell: Any
 ) -> Iterator[tuple[int, dict[str, Any]]]:
-    """Yield (line, event) with the names that Jepsen's events have as JSON."""
+    """Yield (line, event) with the field names of Jepsen's JSON events."""
 
     def of(role: str, row: Sequence[Any]) -> Any:
-        place = columns.places.get(role)
-        return None if place is None or place >= len(row) else cell(row[place])
+        index = columns.places.get(role)
+        return None if index is None or index >= len(row) else cell(row[index])
 
     for line, row in rows:
         kind = _phase(row, phase)
@@ -52,6 +52,6 @@ def events(
             event["value"] = [of("expected", row), value]
         if "key" in columns:
             event["key"] = of("key", row)
-        place = columns.places.get("start")
-        event["time"] = None if place is None or place >= len(row) else row[place]
+        index = columns.places.get("start")
+        event["time"] = None if index is None or index >= len(row) else row[index]
         yield line, event

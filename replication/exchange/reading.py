@@ -1,4 +1,4 @@
-"""A history file of any tool, read and judged."""
+"""Reads a history file from any tool, detects its format and checks it."""
 
 import gc
 import json
@@ -33,9 +33,9 @@ EXPECTED = (
     "expected a history: our JSON Lines, EDN or a log of Jepsen, JSON events, or a table with a "
     "line for each operation"
 )
-ISOLATION = tuple(each.option for each in ISOLATION_LEVELS)
+ISOLATION = tuple(level.option for level in ISOLATION_LEVELS)
 _START_CHARACTERS = 4_096
-# Models of other checkers.
+# Model names of other checkers, mapped to ours.
 _ELSEWHERE = {
     **dict.fromkeys(("rw-register", "list-append", "txn", "transactions"), "multi-register"),
     **dict.fromkeys(("lock", "reentrant-mutex"), "mutex"),
@@ -43,32 +43,32 @@ _ELSEWHERE = {
     **dict.fromkeys(("g-set", "set-full"), "set"),
     **dict.fromkeys(("g-counter", "pn-counter"), "counter"),
 }
-UNKNOWN_START = "unknown"  # objects held whatever was read first
+UNKNOWN_START = "unknown"  # infer initial values from the first reads
 _STEPS_MAX = 20_000_000  # about a minute
 
 
 def is_our_own(start: bytes) -> bool:
-    """Return whether a file that begins with ``start`` is JSON Lines as ``write_history`` does."""
+    """Return whether a file that begins with ``start`` is in the format of ``write_history``."""
     head = start.lstrip()[:200]
     return head.startswith(b"{") and re.search(rb'"type":\s*"(header|operation)"', head) is not None
 
 
 def parse_history(text: str, place: str) -> Calls:
-    """Return the calls of a history that is not our own.
+    """Return the calls of a history from another tool.
 
-    Raises ConfigError with line, column and what was expected.
+    Raises ConfigError with the line, the column and the expected input.
     """
-    found = re.search(r"\S.*", text)
-    if found is None:
+    first_line = re.search(r"\S.*", text)
+    if first_line is None:
         raise _empty(place)
-    start = text[found.start() : found.start() + _START_CHARACTERS]
+    start = text[first_line.start() : first_line.start() + _START_CHARACTERS]
     if re.match(r'\{\s*"[^"]*"\s*:|\[\s*\{\s*"[^"]*"\s*:|\[\s*\]', start):
 
         def from_json() -> Iterator[tuple[int, object]]:
             for line, record in json_text.records(text, place):
                 inner = _inside(record)
                 several = len(inner) > 1 and json_text.is_one_line(text)
-                yield from ((line + at * several, each) for at, each in enumerate(inner))
+                yield from ((line + index * several, item) for index, item in enumerate(inner))
 
         first = next(from_json(), (1, None))[1]
         if tables.is_operation(first) and not is_event(first, JSON):
@@ -85,10 +85,10 @@ def parse_history(text: str, place: str) -> Calls:
         return understand(history, place, refusals=logs.is_porcupines(text))
     if tables.find_header(text) is not None:
         return understand(tables.read_csv(text, place), place)
-    if len(re.findall(r"[,;\t|]", found[0])) > 2:
-        words = "the first line has to name the columns, such as client,op,key,value,start,end"
-        raise ConfigError([f"{place}:1: {words}"])
-    raise ConfigError([f"{place}:1: column 1: found {found[0][:40]!r}, {EXPECTED}"])
+    if len(re.findall(r"[,;\t|]", first_line[0])) > 2:
+        message = "the first line has to name the columns, such as client,op,key,value,start,end"
+        raise ConfigError([f"{place}:1: {message}"])
+    raise ConfigError([f"{place}:1: column 1: found {first_line[0][:40]!r}, {EXPECTED}"])
 
 
 def _from_edn(text: str, place: str) -> Calls:
@@ -103,10 +103,10 @@ def _empty(place: str) -> ConfigError:
 
 
 def _inside(record: object) -> Sequence[object]:
-    """Return the records of an object that wraps all of them: {"history": [...]}."""
+    """Unwrap an object such as {"history": [...]}; return any other record on its own."""
     if isinstance(record, dict) and len(record) == 1:
         (inner,) = record.values()
-        if isinstance(inner, list) and all(isinstance(each, dict) for each in inner):
+        if isinstance(inner, list) and all(isinstance(item, dict) for item in inner):
             return inner
     return (record,)
 
@@ -123,15 +123,15 @@ def judge_file(
     steps: int | None = None,
     level: str | None = None,
 ) -> Finding:
-    """Return whether the history in a file is linearizable, whatever tool recorded it.
+    """Check whether the history in a file is linearizable, whichever tool recorded it.
 
-    ``level`` is what was promised instead: one of ``objects.levels``, or an isolation level.
-    Transactions are judged by that, unless there is a ``model``.
+    ``level`` selects another guarantee: one of ``objects.levels``, or an isolation level.
+    Transactions are checked for isolation unless ``model`` is given.
 
-    ``path`` may be a folder of Jepsen's, a compressed file, or "-" for standard input. ``initial``
-    is JSON, a plain text, or "unknown". Past ``steps`` a search gives up, and the verdict is
-    unknown: the same file gets the same verdict on any machine. Raises ConfigError with line and
-    column of what is wrong.
+    ``path`` may be a Jepsen run directory, a gzip file, or "-" for standard input. ``initial`` is
+    JSON, a plain string, or "unknown". The search stops after ``steps`` steps with the verdict
+    unknown, so a file gets the same verdict on any machine. Raises ConfigError with the line and
+    column of invalid input.
     """
     model = None if model is None else _known_model(model)
     budget = Budget(steps or _STEPS_MAX)
@@ -143,7 +143,7 @@ def judge_file(
             raise ConfigError([f"{source.place} is our own: it is a register of unknown beginning"])
         if level not in (None, LINEARIZABLE):
             raise ConfigError([f"{source.place} is our own: check its run for weaker levels"])
-        # Loaded here: a file of others does not wait for the checks of our own runs.
+        # Imported lazily: histories of other tools don't need the checkers for our own runs.
         from replication.exchange.json_lines import judge_lines
 
         return judge_lines(source.lines, source.place, budget)
@@ -156,13 +156,13 @@ def judge_file(
 
 @contextmanager
 def _many_objects() -> Iterator[None]:
-    """Don't look for cycles meanwhile: there are none, and it would take a fifth of the time."""
-    collects = gc.isenabled()
+    """Pause garbage collection: there are no cycles, and it would take a fifth of the time."""
+    gc_enabled = gc.isenabled()
     gc.disable()
     try:
         yield
     finally:
-        if collects:
+        if gc_enabled:
             gc.enable()
 
 
@@ -181,15 +181,15 @@ def _judge_text(
         finding = judge_isolation(history, isolation, start)
         if level is not None or "repeated" not in finding.counts:
             return finding
-        # As one object they can be judged all the same, if they are few.
+        # Values repeat, but a short history can still be checked as one multi-register object.
         history = None
     history = history or parse_history(text, place)
-    promised = _known_level(level or LINEARIZABLE, LEVELS)
+    guarantee = _known_level(level or LINEARIZABLE, LEVELS)
     try:
         start = _begun_with(history, initial)
-        return judge_calls(history, model, start, budget, level=promised)
+        return judge_calls(history, model, start, budget, level=guarantee)
     except ConfigError as error:
-        raise ConfigError([f"{place}: {each}" for each in error.problems]) from None
+        raise ConfigError([f"{place}: {problem}" for problem in error.problems]) from None
 
 
 def _known_level(name: str, levels: Sequence[str]) -> str:
@@ -202,32 +202,32 @@ def _known_level(name: str, levels: Sequence[str]) -> str:
 
 
 def _begun_with(history: Calls, initial: str | None) -> object:
-    """Return what objects hold at first: as somebody says, or the format, or the first reads."""
+    """Return the initial value: from ``initial``, else the format, else the first reads."""
     if initial not in (None, UNKNOWN_START):
         return _initial(initial)
     if history.start is not None or not models_for(history.calls)[0].endswith("register"):
         return history.start
-    found = held_before(history.calls)
-    if not found or (initial is None and not {*found.values()} <= {0, ""}):
-        if found:
-            key, value = next(iter(found.items()))
+    inferred = held_before(history.calls)
+    if not inferred or (initial is None and not {*inferred.values()} <= {0, ""}):
+        if inferred:
+            key, value = next(iter(inferred.items()))
             of = "" if key is None else f" from {in_words(key)}"
             history.notes.append(
                 f"{in_words(value)} was read{of} before anything was written: if it was there "
                 f"before the log began, add --initial {UNKNOWN_START}"
             )
         return None
-    held = {*found.values()}
-    if len(held) == 1:
-        words = f"{in_words(next(iter(held)))} was read before anything was written"
-        history.notes.append(f"{words}: it was taken for the initial value")
-        return next(iter(held))
-    history.notes.append(f"{len(found):,} keys are taken to have held what was first read")
-    return dict(found)
+    values = {*inferred.values()}
+    if len(values) == 1:
+        message = f"{in_words(next(iter(values)))} was read before anything was written"
+        history.notes.append(f"{message}: it was taken for the initial value")
+        return next(iter(values))
+    history.notes.append(f"{len(inferred):,} keys are taken to have held what was first read")
+    return dict(inferred)
 
 
 def _known_model(name: str) -> str:
-    """Return the name of a model as it is written here."""
+    """Return the canonical name of a model. Raises ConfigError with a hint if it is unknown."""
     if name.lower() in MODELS:
         return name.lower()
     close = _ELSEWHERE.get(name.lower()) or next(

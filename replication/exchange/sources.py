@@ -1,4 +1,4 @@
-"""Where a history comes from: a file, a folder of Jepsen's, a compressed file, standard input."""
+"""History sources: a file, a Jepsen run directory, a gzip file or standard input."""
 
 import gzip
 import sys
@@ -13,7 +13,7 @@ from typing import BinaryIO
 from replication.errors import ConfigError
 
 STANDARD_INPUT = "-"
-# What a run of Jepsen leaves in its folder, the most exact first; ours has history.jsonl.
+# History files in a run directory, most precise first. history.jsonl is ours, the rest Jepsen's.
 _IN_FOLDERS = ("history.jsonl", "history.edn", "history.json", "history.txt", "jepsen.log")
 _OF_RUNS = ("run.json", "plan.json")
 _GZIP = b"\x1f\x8b"
@@ -26,12 +26,12 @@ _BOMS = ((b"\xef\xbb\xbf", "utf-8-sig"), (b"\xff\xfe", "utf-16"), (b"\xfe\xff", 
 
 @dataclass(slots=True)
 class Source:
-    place: str  # as messages name it
-    opened: Callable[[], BinaryIO]  # from its beginning, each time
+    place: str  # its name in error messages
+    opened: Callable[[], BinaryIO]  # returns a new stream from the start
 
     @contextmanager
     def stream(self) -> Iterator[BinaryIO]:
-        """Open it, and say what is wrong where it can't be read."""
+        """Open the source. Read errors are raised as ConfigError."""
         try:
             with self.opened() as stream:
                 yield stream
@@ -46,25 +46,25 @@ class Source:
 
     def text(self) -> str:
         with self.stream() as stream:
-            found = stream.read()
-        for start, what in _BINARY:
-            if found.startswith(start):
+            content = stream.read()
+        for magic, description in _BINARY:
+            if content.startswith(magic):
                 raise ConfigError(
-                    [f"{self.place} is {what}, expected text: history.edn for example"]
+                    [f"{self.place} is {description}, expected text: history.edn for example"]
                 )
-        encoding = next((name for mark, name in _BOMS if found.startswith(mark)), "utf-8")
+        encoding = next((name for bom, name in _BOMS if content.startswith(bom)), "utf-8")
         try:
-            return found.decode(encoding)
+            return content.decode(encoding)
         except UnicodeDecodeError as error:
-            line = found.count(b"\n", 0, error.start) + 1
-            words = f"byte {error.start} is not {encoding.removesuffix('-sig')}, save it as UTF-8"
-            raise ConfigError([f"{self.place}:{line}: {words}"]) from None
+            line = content.count(b"\n", 0, error.start) + 1
+            message = f"byte {error.start} is not {encoding.removesuffix('-sig')}, save it as UTF-8"
+            raise ConfigError([f"{self.place}:{line}: {message}"]) from None
 
 
 def is_source(target: str) -> bool:
-    """Return whether ``target`` names a history, and not a run.
+    """Return whether ``target`` names a history rather than a run.
 
-    Raises ConfigError if it can be neither: the name of a run has no ending.
+    Raises ConfigError if it can be neither. The name of a run has no file extension.
     """
     path = Path(target)
     if target == STANDARD_INPUT or path.is_file() or _in_folder(path) is not None:
@@ -77,7 +77,7 @@ def is_source(target: str) -> bool:
 
 
 def find_source(target: Path) -> Source:
-    """Return what to read for ``target``: "-", a file, or a folder with a history."""
+    """Return the source for ``target``: "-", a file, or a directory with a history."""
     if str(target) == STANDARD_INPUT:
         content = sys.stdin.buffer.read()
         return _unpacked("standard input", lambda: BytesIO(content))
@@ -88,15 +88,15 @@ def find_source(target: Path) -> Source:
 def _in_folder(folder: Path) -> Path | None:
     if not folder.is_dir():
         return None
-    found = (folder / f"{name}{end}" for name in _IN_FOLDERS for end in ("", ".gz"))
-    return next((each for each in found if each.is_file()), None)
+    candidates = (folder / f"{name}{suffix}" for name in _IN_FOLDERS for suffix in ("", ".gz"))
+    return next((path for path in candidates if path.is_file()), None)
 
 
 def _unpacked(place: str, opened: Callable[[], BinaryIO]) -> Source:
     source = Source(place, opened)
     with source.stream() as stream:
-        packed = stream.read(2) == _GZIP
-    if not packed:
+        compressed = stream.read(2) == _GZIP
+    if not compressed:
         return source
 
     def unpacked() -> BinaryIO:

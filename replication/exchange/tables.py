@@ -1,4 +1,4 @@
-"""One record for each operation, with its begin and its end: CSV, or JSON lines."""
+"""Histories with one record per operation, including start and end: CSV or JSON Lines."""
 
 import csv
 import json
@@ -23,7 +23,7 @@ from replication.exchange.times import moment, ranks
 from replication.history import Outcome
 
 _SEPARATORS = ",;\t|"
-_HEADER_WITHIN = 20  # lines; titles may stand above it
+_HEADER_WITHIN = 20  # lines; titles may precede the header
 _NOTHING = ("", "nil", "null", "none", "<nil>", "(nil)", "undefined")
 _OK = (
     "ok true yes 1 success succeeded successful done committed acknowledged ack complete completed"
@@ -40,14 +40,14 @@ _OUTCOMES = {
     for word in words.split()
 }
 _WITHOUT_VALUE = ("add", "delete", "acquire", "release")
-_IN_EVENTS = ("drain", "transfer")  # operations that only histories of events have
+_IN_EVENTS = ("drain", "transfer")  # operations that only event histories support
 _PROBLEMS_MAX = 10
 
 Rows = Iterable[tuple[int, Sequence[Any]]]
 
 
 def find_header(text: str) -> tuple[int, str] | None:
-    """Return line and separator of the first line that names the columns of a history."""
+    """Return the line number and separator of the header row, or None if there is none."""
     for number, line in enumerate(text[:100_000].splitlines()[:_HEADER_WITHIN], 1):
         for separator in _SEPARATORS:
             names = next(csv.reader([line], delimiter=separator), [])
@@ -60,11 +60,11 @@ def find_header(text: str) -> tuple[int, str] | None:
 def read_csv(text: str, place: str) -> Calls:
     """Return the operations of a table with a header.
 
-    Raises ConfigError with line and what was expected.
+    Raises ConfigError with the line and the expected input.
     """
-    found = find_header(text)
-    assert found is not None, "the form was told by its header"
-    header, separator = found
+    detected = find_header(text)
+    assert detected is not None, "the form was told by its header"
+    header, separator = detected
     reader = csv.reader(StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
 
     def rows() -> Iterator[tuple[int, Sequence[Any]]]:
@@ -81,48 +81,48 @@ def read_csv(text: str, place: str) -> Calls:
 
 
 def read_records(records: Iterable[tuple[int, Any]], place: str) -> Calls:
-    """Return the operations of JSON objects, whose names are those of the first ones."""
+    """Return the operations of JSON objects, whose field names serve as columns."""
     flat = [(line, _flat(record)) for line, record in records if isinstance(record, dict)]
     names = list(dict.fromkeys(name for _, record in flat for name in record))
     rows = ((line, [record.get(name) for name in names]) for line, record in flat)
-    return _read(names, rows, place, flat[0][0] if flat else 1, lambda each: each)
+    return _read(names, rows, place, flat[0][0] if flat else 1, lambda value: value)
 
 
 def _read(names: Sequence[str], rows: Rows, place: str, header: int, cell: Any) -> Calls:
-    """Return the operations of rows, which may be two for each: a beginning and an end."""
+    """Return the operations of a table with one row each, or two: invocation and completion."""
     rows = iter(rows)
-    first = [*islice(rows, phases.LOOKED_AT)]
-    phase = phases.find_phase(names, first)
+    sample = [*islice(rows, phases.LOOKED_AT)]
+    phase = phases.find_phase(names, sample)
     if phase is None:
-        return _Table(recognized(names), place, header, cell).calls(chain(first, rows))
+        return _Table(recognized(names), place, header, cell).calls(chain(sample, rows))
     columns = recognized([*names[:phase], "", *names[phase + 1 :]])
-    found = [*phases.events(chain(first, rows), phase, columns, cell)]
-    return paired(lambda: found, place, JSON)
+    events = [*phases.events(chain(sample, rows), phase, columns, cell)]
+    return paired(lambda: events, place, JSON)
 
 
 def is_operation(record: Any) -> bool:
-    """Return whether a record has the columns of a table, by whatever name."""
+    """Return whether a record has a start or operation column, under any known name."""
     columns = recognized([*_flat(record)] if isinstance(record, dict) else [])
     return "start" in columns or "operation" in columns
 
 
 def _flat(record: dict[str, Any]) -> dict[str, Any]:
-    """Return a record with what was asked and answered beside the rest, as Porcupine has them."""
-    found: dict[str, Any] = {}
+    """Return a record with its nested input and output, as in Porcupine, at the top level."""
+    flat: dict[str, Any] = {}
     for name, value in record.items():
         role = next(iter(recognized([name]).places), None) if isinstance(value, dict) else None
         if role == "value":
-            found |= value
+            flat |= value
         elif role in ("result", "end"):
-            for inner, each in value.items():
-                found[inner if "outcome" in recognized([inner]) else "result"] = each
+            for inner, inner_value in value.items():
+                flat[inner if "outcome" in recognized([inner]) else "result"] = inner_value
         else:
-            found[name] = value
-    return found
+            flat[name] = value
+    return flat
 
 
 def _cell(text: str) -> Any:
-    """Return what a cell holds: a number, a list, a text, or nothing."""
+    """Parse a cell as a JSON value such as a number or a list, as a string, or as None."""
     if text.lower() in _NOTHING:
         return None
     if re.match(r"[-\d\[\"tf]", text):
@@ -134,17 +134,17 @@ def _cell(text: str) -> Any:
 
 
 def _said(word: Any) -> Outcome:
-    found = _OUTCOMES.get(plain(word))
-    if found is None and str(word).isdigit():
-        # The status codes of HTTP; a server that fails may have done it all the same.
-        found = {"2": Outcome.OK, "4": Outcome.FAIL}.get(str(word)[0], Outcome.UNKNOWN)
-    if found is None:
+    outcome = _OUTCOMES.get(plain(word))
+    if outcome is None and str(word).isdigit():
+        # HTTP status codes. After a server error the operation may still have taken effect.
+        outcome = {"2": Outcome.OK, "4": Outcome.FAIL}.get(str(word)[0], Outcome.UNKNOWN)
+    if outcome is None:
         raise ValueError(f"the outcome is {in_words(word)}, expected ok, fail or unknown")
-    return found
+    return outcome
 
 
 class _Table:
-    """Rows and what their columns mean."""
+    """Converts rows to calls according to the roles of the columns."""
 
     def __init__(self, columns: Columns, place: str, header: int, cell: Any) -> None:
         missing = lacking(columns)
@@ -154,35 +154,36 @@ class _Table:
         self._place = place
         self._cell = cell
         self._doubts = 0
-        self._kind = ""  # of the times
+        self._kind = ""  # of the timestamps; see ``moment``
         self._problems: list[str] = []
         self._written: set[Any] = set()
-        # Reads of words such as "failed", each with what it is if somebody wrote that.
+        # Reads that returned a status word such as "failed". Each is paired with the successful
+        # read that replaces it if the word was written as a value.
         self._doubtful: list[tuple[Call, Call]] = []
 
     def calls(self, rows: Rows) -> Calls:
-        found = []
+        calls = []
         for line, row in rows:
             try:
-                found.append(self._call(line, row))
+                calls.append(self._call(line, row))
             except ValueError as error:
                 self._problems.append(f"{self._place}:{line}: {error}")
                 if len(self._problems) >= _PROBLEMS_MAX:
                     break
         if self._problems:
             raise ConfigError(self._problems)
-        if not found:
+        if not calls:
             raise ConfigError([f"{self._place}: no operation below the names of the columns"])
         notes = []
         answers = {
             id(read): answer for read, answer in self._doubtful if answer.result in self._written
         }
-        found = [answers.get(id(each), each) for each in found]
+        calls = [answers.get(id(call), call) for call in calls]
         if any(
-            type(each) is float for call in found for each in (call.invoke_ns, call.complete_ns)
+            type(time) is float for call in calls for time in (call.invoke_ns, call.complete_ns)
         ):
-            rank = ranks([each for call in found for each in (call.invoke_ns, call.complete_ns)])
-            for call in found:
+            rank = ranks([time for call in calls for time in (call.invoke_ns, call.complete_ns)])
+            for call in calls:
                 call.invoke_ns = rank[call.invoke_ns]
                 call.complete_ns = None if call.complete_ns is None else rank[call.complete_ns]
         if self._columns.unused:
@@ -192,23 +193,23 @@ class _Table:
                 f"{plural(self._doubts, 'write')} without success may have happened all the same: "
                 "write fail where it surely did not"
             )
-        return Calls(found, notes)
+        return Calls(calls, notes)
 
     def _at(self, role: str, row: Sequence[Any]) -> Any:
-        place = self._columns.places.get(role)
-        return row[place] if place is not None and place < len(row) else None
+        index = self._columns.places.get(role)
+        return row[index] if index is not None and index < len(row) else None
 
     def _call(self, line: int, row: Sequence[Any]) -> Call:
         name = operation(self._at("operation", row))
         begin_ns, end_ns = self._times(row)
         argument, result = (self._cell_of(role, row) for role in ("value", "result"))
         if name in (None, *_IN_EVENTS) or (name == "txn" and not is_transaction(argument)):
-            found = in_words(self._at("operation", row))
-            expected = ", ".join(each for each in NAMES if each not in ("txn", *_IN_EVENTS))
-            raise ValueError(f"the operation is {found}, expected one of {expected}")
+            actual = in_words(self._at("operation", row))
+            expected = ", ".join(known for known in NAMES if known not in ("txn", *_IN_EVENTS))
+            raise ValueError(f"the operation is {actual}, expected one of {expected}")
         outcome, result = self._outcome(name, row, end_ns, result)
         if name == "txn":
-            result = argument  # it is told as it ended
+            result = argument  # the value column holds the completed transaction
         if name in ("read", "dequeue"):
             argument, result = None, argument if result is None else result
         elif name not in _WITHOUT_VALUE and "value" not in self._columns:
@@ -216,9 +217,9 @@ class _Table:
         elif name == "cas" and "expected" in self._columns:
             argument = [self._cell_of("expected", row), argument]
             if outcome is Outcome.OK and result is False:
-                name = "refused"  # it was answered that the key held something else
+                name = "refused"  # the comparison failed: the key had another value
         client, key = self._at("client", row), comparable(self._cell_of("key", row))
-        made = Call(
+        call = Call(
             None if client in (None, "") else str(client),
             name,
             argument,
@@ -232,50 +233,50 @@ class _Table:
         )
         if name == "write" and isinstance(argument, str):
             self._written.add(argument)
-        told = any(self._at(each, row) not in (None, "") for each in ("outcome", "error"))
-        if name == "read" and outcome is not Outcome.OK and end_ns is not None and not told:
-            answer = replace(made, result=result, complete_ns=end_ns, outcome=Outcome.OK)
-            self._doubtful.append((made, answer))
-        return made
+        explicit = any(self._at(role, row) not in (None, "") for role in ("outcome", "error"))
+        if name == "read" and outcome is not Outcome.OK and end_ns is not None and not explicit:
+            answer = replace(call, result=result, complete_ns=end_ns, outcome=Outcome.OK)
+            self._doubtful.append((call, answer))
+        return call
 
     def _cell_of(self, role: str, row: Sequence[Any]) -> Any:
-        found = self._at(role, row)
-        return None if found is None else self._cell(found)
+        raw = self._at(role, row)
+        return None if raw is None else self._cell(raw)
 
     def _outcome(
         self, name: str, row: Sequence[Any], end_ns: float | None, result: Any
     ) -> tuple[Outcome, Any]:
-        """Return outcome and result. Without a column for the outcome a result may be one."""
-        said = self._at("outcome", row)
-        answers = name in ("read", "dequeue")
-        if answers and str(said) == "404":
-            outcome, result = Outcome.OK, None  # nothing was there
-        elif said is None or said == "":
+        """Return outcome and result. Without an outcome column, the result may be a status word."""
+        status = self._at("outcome", row)
+        is_read = name in ("read", "dequeue")
+        if is_read and str(status) == "404":
+            outcome, result = Outcome.OK, None  # not found
+        elif status is None or status == "":
             word = plain(result) if isinstance(result, str | bool) else ""
             outcome = _OUTCOMES.get(word, Outcome.OK)
-            result = result if answers else None
+            result = result if is_read else None
         else:
-            outcome = _said(said)
+            outcome = _said(status)
         error = self._at("error", row)
         if outcome is Outcome.OK and (end_ns is None or error not in (None, "", False)):
             outcome = Outcome.UNKNOWN
-        if outcome is Outcome.UNKNOWN and not answers:
+        if outcome is Outcome.UNKNOWN and not is_read:
             self._doubts += 1
         return outcome, result
 
     def _times(self, row: Sequence[Any]) -> tuple[Any, Any]:
-        """Return begin and end; None: it did not end."""
-        begin, end, lasted = (self._time(each, row) for each in ("start", "end", "duration"))
+        """Return start and end; the end is None if the operation did not complete."""
+        begin, end, duration = (self._time(role, row) for role in ("start", "end", "duration"))
         if begin is None:
             raise ValueError("it has no time at which it began")
-        if end is None and lasted is not None:
+        if end is None and duration is not None:
             units = self._columns.units_ns
             if "duration" not in units or ("start" not in units and self._kind == "number"):
                 raise ValueError(
                     "start and duration may be in different units: name them, as start_ms and "
                     "duration_ms, or write the end"
                 )
-            end = begin + lasted
+            end = begin + duration
         if end is not None and end < begin:
             raise ValueError("it ended before it began")
         return begin, end

@@ -1,4 +1,4 @@
-"""Times as people write them: numbers of any unit, or dates."""
+"""Parsing of timestamps: numbers of any unit, or ISO 8601 dates."""
 
 import re
 from datetime import UTC, datetime
@@ -23,21 +23,24 @@ EXPECTED = "expected a number, or a date like 2026-01-31T12:00:00.000001Z"
 
 
 def moment(text: str) -> tuple[Time, str]:
-    """Return a time and what it is counted in: "number", "date" or "date with a zone".
+    """Return a timestamp and its kind: "number", "date" or "date with a zone".
 
-    Raises ValueError if it is neither a number nor a date that can only be read one way.
+    A date becomes nanoseconds since the epoch. Raises ValueError if ``text`` is neither a number
+    nor an unambiguous date.
     """
     text = _point(text.strip())
     if _NUMBER.fullmatch(text):
-        # Where a float has too few digits two times may become equal, but never change places.
+        # Float rounding may make two timestamps equal, but never reorders them.
         return (int(text) if text.isdecimal() else float(text)), "number"
-    found = _ISO.fullmatch(text)
-    if found is None:
+    match = _ISO.fullmatch(text)
+    if match is None:
         raise ValueError(f"{text[:40]!r} is no time that can be read one way only, {EXPECTED}")
-    day, clock, fraction, zone = found.groups()
+    day, clock, fraction, zone = match.groups()
     offset = "+00:00" if zone is None or zone.isalpha() else zone
-    at = datetime.fromisoformat(f"{day}T{clock}{offset}") - datetime(1970, 1, 1, tzinfo=UTC)
-    seconds = at.days * 86_400 + at.seconds
+    since_epoch = datetime.fromisoformat(f"{day}T{clock}{offset}") - datetime(
+        1970, 1, 1, tzinfo=UTC
+    )
+    seconds = since_epoch.days * 86_400 + since_epoch.seconds
     kind = "date" if zone is None else "date with a zone"
     return seconds * 1_000_000_000 + int((fraction or "0").ljust(9, "0")), kind
 
@@ -45,26 +48,26 @@ def moment(text: str) -> tuple[Time, str]:
 def _point(text: str) -> str:
     """Return a number without thousands separators, and with a decimal point.
 
-    "1,234" can be read two ways, so it stays as it is.
+    "1,234" is ambiguous, so it is returned unchanged.
     """
-    found = _THOUSANDS.fullmatch(text)
-    if found is not None:
-        return re.sub(r"\D", "", found[1]) + (f".{found[3]}" if found[3] else "")
+    match = _THOUSANDS.fullmatch(text)
+    if match is not None:
+        return re.sub(r"\D", "", match[1]) + (f".{match[3]}" if match[3] else "")
     return text.replace(",", ".") if _DECIMAL_COMMA.fullmatch(text) else text
 
 
 class Clock:
-    """The times of a file, in the order of its lines."""
+    """Parses the timestamps of a file in line order, and notes missing or decreasing ones."""
 
     def __init__(self) -> None:
-        self.backwards: int | None = None  # the first line that is earlier than the one before
-        self.missing: int | None = None  # the first line without a time
+        self.backwards: int | None = None  # the first line whose timestamp decreases
+        self.missing: int | None = None  # the first line without a timestamp
         self.known = False
         self._last: Time = float("-inf")
         self._kind = ""
 
     def read(self, raw: Any, line: int, place: str) -> Time | None:
-        """Return a time as a number. All have to be written alike, or ConfigError is raised."""
+        """Return a timestamp as a number. Raises ConfigError unless all are of the same kind."""
         if raw is None or raw == "":
             self.missing = self.missing or line
             return None
@@ -78,8 +81,8 @@ class Clock:
                 raise ConfigError([f"{place}:{line}: {error}"]) from None
         if kind != self._kind:
             if self._kind:
-                words = f"the time is a {kind}, and before it was a {self._kind}: write all alike"
-                raise ConfigError([f"{place}:{line}: {words}"])
+                message = f"the time is a {kind}, and before it was a {self._kind}: write all alike"
+                raise ConfigError([f"{place}:{line}: {message}"])
             self._kind = kind
         if at < self._last:
             self.backwards = self.backwards or line
@@ -88,7 +91,7 @@ class Clock:
 
 
 def ranks(times: list[Time | None]) -> dict[Time, int]:
-    """Return a whole number for each time, in the same order."""
+    """Map each timestamp to its rank, an integer that preserves the order."""
     return {
-        each: rank for rank, each in enumerate(sorted({each for each in times if each is not None}))
+        time: rank for rank, time in enumerate(sorted({time for time in times if time is not None}))
     }

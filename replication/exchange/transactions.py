@@ -1,7 +1,7 @@
-"""Histories of transactions, for the judge of isolation levels.
+"""Import of transaction histories for the isolation checker.
 
-Whatever form a history has, its calls become transactions here. Large ones are mostly EDN with an
-event in each line, and those are read without calls in between.
+The calls of a history in any format are converted to transactions here. Large histories are usually
+EDN with one event per line; a fast path reads those without building calls first.
 """
 
 import gc
@@ -48,7 +48,7 @@ _OUTCOMES = {
 def find_transactions(
     text: str, place: str, parse: Callable[[str, str], Calls]
 ) -> Transactions | Transfers | Calls:
-    """Return the transactions of a history, or what ``parse`` finds if it has others."""
+    """Return the transactions of a history, or the calls from ``parse`` for any other history."""
     quick = quick_transactions(text, place)
     if quick is not None:
         return quick
@@ -61,20 +61,20 @@ def find_transactions(
 def judge_isolation(
     history: Transactions | Transfers, promised: Level | None, initial: object
 ) -> TransactionFinding:
-    """Return which isolation levels transactions keep. ``initial`` is a map, or None."""
+    """Check the isolation levels of a history. ``initial`` maps keys to values, or is None."""
     if initial is not None and not isinstance(initial, dict):
-        found = in_words(comparable(initial))
-        raise ConfigError([f"--initial is {found}, expected a map of keys to values"])
+        actual = in_words(comparable(initial))
+        raise ConfigError([f"--initial is {actual}, expected a map of keys to values"])
     if isinstance(history, Transfers):
         return judge_transfers(history, promised, initial)
     return judge_transactions(history, promised, first_values(history, initial or {}))
 
 
 def transactions_of(history: Calls) -> Transactions | Calls:
-    """Return a history as transactions, unless it mixes lists, registers and others."""
+    """Return a history as transactions; unchanged if it has other calls or mixes data types."""
     if any(call.name != "txn" for call in history.calls):
         return history
-    found = [
+    transactions = [
         Transaction(
             call.process,
             call.argument,
@@ -86,55 +86,57 @@ def transactions_of(history: Calls) -> Transactions | Calls:
         )
         for call in history.calls
     ]
-    return Transactions(found, history.notes) if _are_alike(found) else history
+    return Transactions(transactions, history.notes) if _are_alike(transactions) else history
 
 
 def first_values(history: Transactions, initial: Mapping[str, Any]) -> dict[Hashable, Any]:
-    """Return what keys hold at first, given their names."""
+    """Return the initial values by key; ``initial`` gives them by key name."""
     if not initial:
         return {}
-    keys = {str(key).removeprefix(":"): key for each in history.all for _, key, _ in each.actions}
+    keys = {str(key).removeprefix(":"): key for txn in history.all for _, key, _ in txn.actions}
     return {keys.get(name, name): comparable(value) for name, value in initial.items()}
 
 
 def _are_alike(transactions: Sequence[Transaction]) -> bool:
-    """Return whether they only append to lists, or only write whole values."""
-    return not {WRITE, APPEND} <= {name for each in transactions for name, _, _ in each.actions}
+    """Return whether the transactions do not mix list appends with register writes."""
+    return not {WRITE, APPEND} <= {name for txn in transactions for name, _, _ in txn.actions}
 
 
 def quick_transactions(text: str, place: str) -> Transactions | None:
-    """Return the transactions of a plain file, None if another reader has to look at it.
+    """Return the transactions of a simple file, or None if it needs the general parser.
 
-    Plain is an event in each line, each of a numbered process, in order of time.
+    A simple file has one event per line, integer process IDs and non-decreasing timestamps.
     """
     pairing = _Pairing()
-    # The lists that are read are in no cycle, and looking for some costs a quarter of the time.
-    collects = gc.isenabled()
+    # The parsed lists have no reference cycles, and garbage collection takes a quarter of the time.
+    gc_enabled = gc.isenabled()
     gc.disable()
     try:
-        found = pairing.transactions(events(text, place))
+        transactions = pairing.transactions(events(text, place))
     except (NotLinesError, _NotPlainError):
         return None
     finally:
-        if collects:
+        if gc_enabled:
             gc.enable()
     notes = [f"{plural(pairing.nemesis, 'event')} of the nemesis left out"]
-    return Transactions(found, notes[: pairing.nemesis]) if _are_alike(found) else None
+    return (
+        Transactions(transactions, notes[: pairing.nemesis]) if _are_alike(transactions) else None
+    )
 
 
 class _NotPlainError(Exception):
-    """The events need a closer look."""
+    """The events need the general parser."""
 
 
 class _Pairing:
     def __init__(self) -> None:
-        self.nemesis = 0  # its events
-        self._same: dict[Any, Any] = {}  # lists repeat their elements: each is kept once
+        self.nemesis = 0  # number of nemesis events
+        self._same: dict[Any, Any] = {}  # interns list elements, which repeat across reads
 
     def transactions(self, records: Iterable[tuple[int, dict[str, Any]]]) -> list[Transaction]:
-        """Return what was invoked, in that order, with the outcome."""
-        found: list[Transaction] = []
-        under_way: dict[int, Transaction] = {}
+        """Return the transactions in invocation order, with their outcomes."""
+        transactions: list[Transaction] = []
+        pending: dict[int, Transaction] = {}
         time = 0
         fields = EDN
         for position, (line, event) in enumerate(records):
@@ -150,38 +152,38 @@ class _Pairing:
                 raise _NotPlainError
             time = now
             if kind in (":invoke", "invoke"):
-                if process in under_way or not isinstance(value, list | tuple):
+                if process in pending or not isinstance(value, list | tuple):
                     raise _NotPlainError
-                made = Transaction(str(process), value, position, line=line)
-                found.append(made)
-                under_way[process] = made
+                invoked = Transaction(str(process), value, position, line=line)
+                transactions.append(invoked)
+                pending[process] = invoked
                 continue
-            one = under_way.pop(process, None)
-            if one is None or kind not in _OUTCOMES:
+            txn = pending.pop(process, None)
+            if txn is None or kind not in _OUTCOMES:
                 raise _NotPlainError
-            one.outcome, one.end_line = _OUTCOMES[kind], line
-            one.end = NEVER if one.outcome is Outcome.UNKNOWN else position
-            known = one.outcome is Outcome.OK and isinstance(value, list | tuple)
-            one.actions = self._actions(value if known else one.actions, known)
-        for one in under_way.values():
-            one.actions = self._actions(one.actions, False)
-        return found
+            txn.outcome, txn.end_line = _OUTCOMES[kind], line
+            txn.end = NEVER if txn.outcome is Outcome.UNKNOWN else position
+            known = txn.outcome is Outcome.OK and isinstance(value, list | tuple)
+            txn.actions = self._actions(value if known else txn.actions, known)
+        for txn in pending.values():
+            txn.actions = self._actions(txn.actions, False)
+        return transactions
 
     def _actions(self, value: Any, known: bool) -> Sequence[Action]:
-        """Return what a transaction did; what it read is known once it was acknowledged."""
-        found: list[Action] = []
+        """Return a transaction's actions. Read results are ``known`` only if it committed."""
+        actions: list[Action] = []
         try:
             for name, key, given in value:
                 argument = given
                 if _NAMES[name] == READ:
                     argument = self._read(given) if known else UNREAD
-                found.append((_NAMES[name], key, argument))
-            hash(tuple(found))
+                actions.append((_NAMES[name], key, argument))
+            hash(tuple(actions))
         except (KeyError, TypeError, ValueError):
             raise _NotPlainError from None
-        return tuple(found)
+        return tuple(actions)
 
     def _read(self, value: Any) -> Any:
         if not isinstance(value, list | tuple):
             return value
-        return tuple([self._same.setdefault(each, each) for each in value])
+        return tuple([self._same.setdefault(element, element) for element in value])

@@ -1,7 +1,7 @@
-"""Histories of any origin, judged by the object that they are of.
+"""Consistency checks for histories from any tool, by the data type of their objects.
 
-    Calls ──kinds──▶ the model that fits ──judge──▶ Finding
+    Calls ──kinds──▶ matching model ──judge──▶ Finding
 
-Registers, lists, sets and counters whose reads tell what they saw are judged in linear time, one
-file for each. ``judge`` leaves the rest to the search.
+Registers, lists, sets and counters whose reads identify the writes they observed are checked in
+linear time, with one module per type. ``judge`` passes the rest to the linearizability search.
 """

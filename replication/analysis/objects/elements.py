@@ -1,6 +1,6 @@
-"""What lists and sets have in common: each element was added by somebody, once or never.
+"""Checks shared by lists and sets: every element that is read must have been added.
 
-These tests come before any search, since they need none.
+They run first, because they need no search.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -18,7 +18,7 @@ class Added:
 
     def __init__(self, calls: Sequence[Call], name: str, start: Iterable[Hashable]) -> None:
         self.start = tuple(start)
-        self.reads = [each for each in calls if each.reads]
+        self.reads = [call for call in calls if call.reads]
         self.by_element: dict[Hashable, list[Call]] = {}
         self.failed: dict[Hashable, Call] = {}
         for call in calls:
@@ -29,23 +29,23 @@ class Added:
                     self.by_element.setdefault(call.argument, []).append(call)
 
     def from_nowhere(self) -> Told | None:
-        """Return a read of an element that nobody added, or whose addition had failed."""
+        """Return a violation if a read has an element that was never added, or failed to be."""
         known = self.by_element.keys() | set(self.start)
         for read in self.reads:
             if not known.issuperset(read.result):
-                element = next(each for each in read.result if each not in known)
+                element = next(item for item in read.result if item not in known)
                 return partial(_from_nowhere, read, element, self.failed.get(element))
         return None
 
     def unseen(self, seen: Iterable[Hashable]) -> list[Call]:
-        """Return the acknowledged additions that no read shows: they come after every read."""
-        shown = set(seen)
+        """Return the acknowledged additions that no read observed; they must follow every read."""
+        observed = set(seen)
         return [
-            each
+            call
             for element, calls in self.by_element.items()
-            if element not in shown
-            for each in calls
-            if each.complete_ns is not None
+            if element not in observed
+            for call in calls
+            if call.complete_ns is not None
         ]
 
 
@@ -63,9 +63,9 @@ def read_of(read: Call, element: Hashable) -> str:
 
 
 def contradiction(before: Call, after: Call, shows: Call | None) -> Witness:
-    """Tell why two operations are in the wrong order: ``after`` ended before ``before`` began.
+    """Explain a real-time violation: ``after`` completed before ``before`` was invoked.
 
-    ``shows`` is a read that tells the order of two additions.
+    ``shows`` is a read that establishes the order of two additions.
     """
     if before.name == "read" and after.name != "read":
         text = (
@@ -89,18 +89,18 @@ def contradiction(before: Call, after: Call, shows: Call | None) -> Witness:
         return witness(text, [after, before])
     assert shows is not None, "only a read tells the order of additions"
     lacks = after.argument not in shows.result
-    what = (
+    clause = (
         f"without {in_words(after.argument)}"
         if lacks
         else f"and {in_words(after.argument)} after it"
     )
     text = (
-        f"{read_of(shows, before.argument)} {what}, although {told(after, had=True)} before "
+        f"{read_of(shows, before.argument)} {clause}, although {told(after, had=True)} before "
         f"{who(before)} began to add {in_words(before.argument)} ({lines(before)})."
     )
     return witness(text, [shows, after, before])
 
 
 def _first_missing(more: Any, less: Any) -> Hashable:
-    there = set(less)
-    return next((each for each in more if each not in there), None)
+    present = set(less)
+    return next((element for element in more if element not in present), None)

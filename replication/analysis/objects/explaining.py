@@ -1,4 +1,4 @@
-"""An order of registers' operations that explains every read, looked for without going back."""
+"""Greedy search, without backtracking, for an order of register operations that fits all reads."""
 
 from collections import Counter
 from graphlib import TopologicalSorter
@@ -9,29 +9,29 @@ from replication.history import Outcome
 
 
 def explains(graph: Graph) -> bool:
-    """Return whether an order close to that of time keeps all that the graph asks for.
+    """Return whether a greedy order, close to real time, satisfies the graph and every read.
 
-    Operations are placed one after the other; one that does not fit yet waits for its key to
-    change. A write fits once what it replaces was read by all who did.
+    Operations are placed one at a time; one that does not fit yet is retried after the next
+    operation on its key. A write fits once all reads of the value that it overwrites are placed.
     """
     calls = graph.calls
-    reads = [each.reads or (each.name == "cas" and each.outcome is Outcome.OK) for each in calls]
+    reads = [call.reads or (call.name == "cas" and call.outcome is Outcome.OK) for call in calls]
     source = [
         graph.seen[node].bit_length() - 1 if graph.seen[node] else None
         for node in range(len(calls))
     ]
     unread = Counter((call.key, source[node]) for node, call in enumerate(calls) if reads[node])
-    holds: dict[object, int | None] = {call.key: None for call in calls}
+    current: dict[object, int | None] = {call.key: None for call in calls}
 
     def fits(node: int) -> bool:
         key = calls[node].key
-        if reads[node] and holds[key] != source[node]:
+        if reads[node] and current[key] != source[node]:
             return False
-        return calls[node].name == "read" or unread[key, holds[key]] == reads[node]
+        return calls[node].name == "read" or unread[key, current[key]] == reads[node]
 
-    following = TopologicalSorter(graph.before)
-    following.prepare()
-    ready = [*following.get_ready()]
+    sorter = TopologicalSorter(graph.before)
+    sorter.prepare()
+    ready = [*sorter.get_ready()]
     heapify(ready)
     waiting: dict[object, list[int]] = {call.key: [] for call in calls}
     placed = 0
@@ -46,11 +46,11 @@ def explains(graph: Graph) -> bool:
             if reads[node]:
                 unread[key, source[node]] -= 1
             if calls[node].name != "read":
-                holds[key] = node
-            for each in waiting[key]:
-                heappush(ready, each)
+                current[key] = node
+            for successor in waiting[key]:
+                heappush(ready, successor)
             waiting[key] = []
-        following.done(node)
-        for each in following.get_ready():
-            heappush(ready, each)
+        sorter.done(node)
+        for successor in sorter.get_ready():
+            heappush(ready, successor)
     return placed == len(calls)

@@ -1,8 +1,8 @@
-"""What the operations of a history knew of each other, if every read tells which writes it saw.
+"""The causal order of a history in which every read identifies the writes that it observed.
 
-An operation depends on the earlier ones of its process, on the writes that it read, and on all that
-those depend on (Lamport 1978; Ahamad et al. 1995). A set of operations is a whole number with a bit
-for each, so that "all writes that it depends on and does not show" is one expression.
+An operation depends on the earlier operations of its process, on the writes that it read, and
+transitively on their dependencies (Lamport 1978; Ahamad et al. 1995). Sets of operations are
+integer bitsets, so "all writes that a read depends on but did not observe" is one expression.
 """
 
 from collections import defaultdict
@@ -15,78 +15,78 @@ from replication.analysis.calls import Call, begun, ended_before
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 
-OPERATIONS_MAX = 40_000  # 400 MB for the sets of as many
+OPERATIONS_MAX = 40_000  # the bitsets of this many take 400 MB
 ELEMENTS_MAX = 5_000_000
 
 
 class UntoldError(Exception):
-    """Reads do not tell what they saw. The text says why."""
+    """The causal order cannot be derived from the reads. The message gives the reason."""
 
 
 class FromNowhereError(Exception):
-    """Somebody read what nobody had written."""
+    """A read returned a value that was never written."""
 
 
 @dataclass(slots=True)
 class Graph:
-    """Operations by number, in order of time. After them come nodes that only join others."""
+    """Causal graph. Operations are numbered in invocation order, followed by join nodes."""
 
     calls: list[Call]
     before: dict[int, list[int]]  # direct predecessors
-    seen: dict[int, int] = field(default_factory=dict)  # by read: the writes that it shows
+    seen: dict[int, int] = field(default_factory=dict)  # by read: the writes it observed
     writes: dict[Hashable, int] = field(default_factory=dict)  # by key
     groups: dict[Hashable, list[int]] = field(default_factory=dict)  # the same, by process
-    # Of each operation, the node after all that its process had ended before; and of each such node
-    # the one before it and the operation that it adds.
+    # ``joined`` maps an operation to the join node that follows all earlier completed operations of
+    # its process. ``joins`` maps a join node to the previous one and the operation that it adds.
     joined: dict[int, int] = field(default_factory=dict)
     joins: dict[int, tuple[int | None, int]] = field(default_factory=dict)
     past: list[int] = field(default_factory=list)
     future: list[int] = field(default_factory=list)
 
     def close(self) -> list[int] | None:
-        """Compute past and future of every operation, or return the operations of a circle."""
+        """Compute every operation's causal past and future, or return the operations of a cycle."""
         try:
             order = [*TopologicalSorter(self.before).static_order()]
         except CycleError as error:
-            circle: list[int] = error.args[1]
-            return [each for each in circle[1:] if each < len(self.calls)]
+            cycle: list[int] = error.args[1]
+            return [node for node in cycle[1:] if node < len(self.calls)]
         after: dict[int, list[int]] = {node: [] for node in self.before}
         for node, before in self.before.items():
-            for each in before:
-                after[each].append(node)
+            for predecessor in before:
+                after[predecessor].append(node)
         self.past = self._handed_on(order, after)
         self.future = self._handed_on(reversed(order), self.before)
         return None
 
     def _handed_on(self, order: Iterable[int], to: Mapping[int, Sequence[int]]) -> list[int]:
-        """Return what reaches each operation if all hand on themselves and what reached them."""
-        found = [0] * len(self.before)
+        """Return, per node, the bitset of operations that reach it along the edges ``to``."""
+        reached_by = [0] * len(self.before)
         for node in order:
-            mine = found[node]
+            bits = reached_by[node]
             if node < len(self.calls):
-                mine |= 1 << node
+                bits |= 1 << node
             else:
-                found[node] = 0  # half of the memory
-            for each in to[node]:
-                found[each] |= mine
-        return found
+                reached_by[node] = 0  # not needed for join nodes; halves the memory
+            for successor in to[node]:
+                reached_by[successor] |= bits
+        return reached_by
 
     def first_of_each(self, key: Hashable, some: int) -> Iterator[int]:
-        """Yield of each process its first write to ``key`` that is in ``some``."""
-        for mine in self.groups[key]:
-            found = some & mine
-            if found:
-                yield (found & -found).bit_length() - 1
+        """Yield each process's first write to ``key`` that is in the bitset ``some``."""
+        for process_writes in self.groups[key]:
+            bits = some & process_writes
+            if bits:
+                yield (bits & -bits).bit_length() - 1
 
     def last_of_each(self, key: Hashable, some: int) -> Iterator[int]:
-        for mine in self.groups[key]:
-            found = some & mine
-            if found:
-                yield found.bit_length() - 1
+        for process_writes in self.groups[key]:
+            bits = some & process_writes
+            if bits:
+                yield bits.bit_length() - 1
 
 
 def numbers(some: int) -> Iterator[int]:
-    """Yield the operations in a set."""
+    """Yield the operation numbers in a bitset."""
     while some:
         lowest = some & -some
         yield lowest.bit_length() - 1
@@ -94,45 +94,46 @@ def numbers(some: int) -> Iterator[int]:
 
 
 def graph_of(calls: Sequence[Call], starts: dict[Hashable, Any], *, many: bool) -> Graph:
-    """Return the operations that took effect, with the order of processes and of reads.
+    """Return the graph of the operations that took effect, with process and reads-from edges.
 
-    ``many``: a read shows many writes, as of a set. Raises UntoldError where a read does not tell
-    whose writes it saw, and FromNowhereError if it was nobody's.
+    With ``many``, a read observes many writes, as for a set. Raises UntoldError if a read does not
+    identify its writes or the history is too large, and FromNowhereError if a read returned a value
+    that was never written.
     """
-    if many and sum(len(each.result) for each in calls if each.reads) > ELEMENTS_MAX:
+    if many and sum(len(call.result) for call in calls if call.reads) > ELEMENTS_MAX:
         raise UntoldError(f"reads show more than {ELEMENTS_MAX:,} elements in all")
     writers = _writers(calls)
-    held = {key: {*(start or ())} if many else {start} for key, start in starts.items()}
-    shown = {id(call): [*_shown(call, writers, held, many)] for call in calls}
-    seen = {id(write) for writes in shown.values() for write in writes}
-    kept = sorted(
+    initial = {key: {*(start or ())} if many else {start} for key, start in starts.items()}
+    observed = {id(call): [*_shown(call, writers, initial, many)] for call in calls}
+    seen = {id(write) for writes in observed.values() for write in writes}
+    effective = sorted(
         (
-            each
-            for each in calls
-            if each.reads or (_writes(each) and (each.outcome is Outcome.OK or id(each) in seen))
+            call
+            for call in calls
+            if call.reads or (_writes(call) and (call.outcome is Outcome.OK or id(call) in seen))
         ),
         key=begun,
     )
-    if len(kept) > OPERATIONS_MAX:
+    if len(effective) > OPERATIONS_MAX:
         raise UntoldError(f"there are more than {OPERATIONS_MAX:,} operations")
-    number = {id(each): node for node, each in enumerate(kept)}
-    graph = Graph(kept, {node: [] for node in range(len(kept))})
+    number = {id(call): node for node, call in enumerate(effective)}
+    graph = Graph(effective, {node: [] for node in range(len(effective))})
     _add_processes(graph)
     groups: defaultdict[Hashable, defaultdict[Any, int]] = defaultdict(lambda: defaultdict(int))
     last: dict[tuple[Any, Hashable], int] = {}  # by process and key, its last read
-    for node, call in enumerate(kept):
-        graph.seen[node] = _together(number[id(write)] for write in shown[id(call)])
-        news, earlier = graph.seen[node], last.get((call.process, call.key))
-        if earlier is not None and call.process and ended_before(kept[earlier], call):
-            news &= ~graph.seen[earlier]  # it comes after that read, and so after what it showed
-        graph.before[node] += numbers(news)
-        if news or earlier is None:
+    for node, call in enumerate(effective):
+        graph.seen[node] = _together(number[id(write)] for write in observed[id(call)])
+        new_writes, earlier = graph.seen[node], last.get((call.process, call.key))
+        if earlier is not None and call.process and ended_before(effective[earlier], call):
+            new_writes &= ~graph.seen[earlier]  # already implied by the edge from the earlier read
+        graph.before[node] += numbers(new_writes)
+        if new_writes or earlier is None:
             last[call.process, call.key] = node
-        groups[call.key]  # a key that was only read has no writes
+        groups[call.key]  # creates the entry even for a key without writes
         if _writes(call):
-            # What timed out has no place among the later operations of its process.
-            whose = call.process if call.outcome is Outcome.OK and call.process else node
-            groups[call.key][whose] |= 1 << node
+            # A write that timed out is not ordered before later operations of its process.
+            group = call.process if call.outcome is Outcome.OK and call.process else node
+            groups[call.key][group] |= 1 << node
     for key, by_process in groups.items():
         graph.groups[key] = [*by_process.values()]
         graph.writes[key] = sum(by_process.values())
@@ -140,13 +141,13 @@ def graph_of(calls: Sequence[Call], starts: dict[Hashable, Any], *, many: bool) 
 
 
 def _together(some: Iterable[int]) -> int:
-    """Return operations as a set."""
-    found = bytearray()
-    for each in some:
-        if each >> 3 >= len(found):
-            found.extend(bytes((each >> 3) + 1 - len(found)))
-        found[each >> 3] |= 1 << (each & 7)
-    return int.from_bytes(found, "little")
+    """Return operation numbers as a bitset."""
+    bits = bytearray()
+    for node in some:
+        if node >> 3 >= len(bits):
+            bits.extend(bytes((node >> 3) + 1 - len(bits)))
+        bits[node >> 3] |= 1 << (node & 7)
+    return int.from_bytes(bits, "little")
 
 
 def _writes(call: Call) -> bool:
@@ -154,16 +155,16 @@ def _writes(call: Call) -> bool:
 
 
 def _writers(calls: Sequence[Call]) -> dict[tuple[Hashable, Hashable], Call]:
-    """Return by key and value who wrote it."""
-    found: dict[tuple[Hashable, Hashable], Call] = {}
+    """Return the write of each (key, value)."""
+    writers: dict[tuple[Hashable, Hashable], Call] = {}
     for call in calls:
         if call.name == "refused":
             raise UntoldError("a refused compare-and-set does not tell what it met")
         if _writes(call) and call.outcome is not Outcome.FAIL:
             value = call.argument[1] if call.name == "cas" else call.argument
-            if found.setdefault((call.key, value), call) is not call:
+            if writers.setdefault((call.key, value), call) is not call:
                 raise UntoldError("some values were written more than once")
-    return found
+    return writers
 
 
 def _shown(
@@ -172,7 +173,7 @@ def _shown(
     held: dict[Hashable, set[Any]],
     many: bool,
 ) -> Iterator[Call]:
-    """Yield the writes that an operation saw."""
+    """Yield the writes that an operation observed."""
     if call.name == "cas" and call.outcome is Outcome.OK:
         values: Any = (call.argument[0],)
     elif call.reads:
@@ -192,20 +193,21 @@ def _shown(
 
 
 def _add_processes(graph: Graph) -> None:
-    """Put each operation after those of its process that had ended before it began.
+    """Order each operation after those of its process that completed before it was invoked.
 
-    For all that ended up to some moment there is one node, so the edges stay few.
+    One join node represents all operations completed up to a given time, which keeps the number of
+    edges small.
     """
     by_process: defaultdict[Any, list[int]] = defaultdict(list)
     for node, call in enumerate(graph.calls):
         if call.process is not None:
             by_process[call.process].append(node)
-    ends = [NEVER if each.complete_ns is None else each.complete_ns for each in graph.calls]
-    for mine in by_process.values():
-        ended = sorted(mine, key=ends.__getitem__)
+    ends = [NEVER if call.complete_ns is None else call.complete_ns for call in graph.calls]
+    for nodes in by_process.values():
+        ended = sorted(nodes, key=ends.__getitem__)
         joined: int | None = None
         at = 0
-        for node in mine:
+        for node in nodes:
             while ends[ended[at]] < graph.calls[node].invoke_ns:
                 new = len(graph.before)
                 graph.joins[new] = joined, ended[at]

@@ -1,4 +1,4 @@
-"""A history of any origin, held against the model of its objects."""
+"""Checks a history from any tool against the model of its objects."""
 
 from collections import Counter, defaultdict
 from collections.abc import Hashable, Sequence
@@ -39,10 +39,10 @@ def judge_calls(
     *,
     level: str = LINEARIZABLE,
 ) -> Finding:
-    """Return whether the history is linearizable, or keeps a weaker ``level``.
+    """Check whether the history is linearizable, or satisfies the weaker ``level``.
 
-    ``violations`` counts objects. Raises ConfigError if the operations are not of ``model``. By
-    default the simplest is taken.
+    The finding's ``violations`` counts objects. ``model`` defaults to the simplest that matches the
+    operations. Raises ConfigError if it does not match them.
     """
     if model is None:
         model = models_for(history.calls)[0]
@@ -55,8 +55,8 @@ def judge_calls(
     by_key: defaultdict[Hashable, list[Call]] = defaultdict(list)
     for call in calls:
         by_key[call.key].append(call)
-    bad, undecided = _judge(by_key, model, starts, budget or Budget())
-    finding = _finding(calls, model, len(by_key), bad, undecided)
+    violations, undecided = _judge(by_key, model, starts, budget or Budget())
+    finding = _finding(calls, model, len(by_key), violations, undecided)
     if finding.verdict is not Verdict.VALID:
         weaker = levels_of(calls, model, starts)
         weaker.verdicts[LINEARIZABLE] = finding.verdict
@@ -66,15 +66,15 @@ def judge_calls(
         if level != LINEARIZABLE:
             _go_by(finding, weaker, level, model)
     finding.coverage.notes += [*history.notes, *notes]
-    doubts = [] if any(map(_shows_something, calls)) else [_NO_EVIDENCE]
-    concluded = conclude_file(finding, doubts)
+    caveats = [] if any(map(_shows_something, calls)) else [_NO_EVIDENCE]
+    concluded = conclude_file(finding, caveats)
     if concluded.reason:
         concluded.summary = concluded.reason
     return concluded
 
 
 def _go_by(finding: ObjectFinding, weaker: Levels, level: str, model: str) -> None:
-    """Let the finding be that of a level below linearizable."""
+    """Rewrite the finding to report on ``level``, which is weaker than linearizability."""
     finding.title = f"{level.replace('-', ' ').capitalize()} as {model}"
     finding.verdict = weaker.verdicts.get(level, Verdict.UNKNOWN)
     finding.summary = _FOUND[finding.verdict]
@@ -96,26 +96,26 @@ def _shows_something(call: Call) -> bool:
 def _known(
     calls: list[Call], model: str, starts: dict[Hashable, Any]
 ) -> tuple[list[Call], list[str]]:
-    """Return the calls without the results that cannot be ones, and a note if there were any.
+    """Return the calls with impossible nil results marked UNREAD, and a note if there were any.
 
-    A read that returned nothing, where no object can hold nothing, does not say what it saw.
+    If no object can be nil, a read that returned nil carries no information.
     """
     if model in ("append", "set"):
-        return [replace(each, result=()) if each.result is None else each for each in calls], []
+        return [replace(call, result=()) if call.result is None else call for call in calls], []
     if model == "counter":
-        holds_nothing = False
+        nullable = False
     elif model in ("register", "cas-register"):
-        holds_nothing = None in starts.values() or any(
-            each.argument is None if each.name == "write" else None in each.argument
-            for each in calls
-            if each.name in ("write", "cas", "refused")
+        nullable = None in starts.values() or any(
+            call.argument is None if call.name == "write" else None in call.argument
+            for call in calls
+            if call.name in ("write", "cas", "refused")
         )
     else:
-        holds_nothing = True
-    unknown = 0 if holds_nothing else sum(each.reads and each.result is None for each in calls)
+        nullable = True
+    unknown = 0 if nullable else sum(call.reads and call.result is None for call in calls)
     if not unknown:
         return calls, []
-    known = [replace(each, result=UNREAD) if each.result is None else each for each in calls]
+    known = [replace(call, result=UNREAD) if call.result is None else call for call in calls]
     return known, [
         f"{plural(unknown, 'read')} returned nothing, which is not a value here: what they read is "
         "unknown"
@@ -125,45 +125,45 @@ def _known(
 def _judge(
     by_key: dict[Hashable, list[Call]], model: str, starts: dict[Hashable, Any], budget: Budget
 ) -> tuple[dict[Hashable, Told], list[Hashable]]:
-    """Return how keys contradict a single copy, and those that could not be decided."""
-    bad: dict[Hashable, Told] = {}
-    left: dict[Hashable, list[Call]] = {}
+    """Return the linearizability violations by key, and the undecided keys."""
+    violations: dict[Hashable, Told] = {}
+    to_search: dict[Hashable, list[Call]] = {}
     if model in ("register", "cas-register"):
         unique: dict[Hashable, list[Call]] = {}
         for key, calls in by_key.items():
-            (unique if registers.is_told_by_reads(calls, starts[key]) else left)[key] = calls
-        bad = registers.judge(unique, starts)
-        for key, calls in left.items():
-            wrong = registers.from_nowhere(calls, starts[key])
-            if wrong is not None:
-                bad[key] = wrong
+            (unique if registers.is_told_by_reads(calls, starts[key]) else to_search)[key] = calls
+        violations = registers.judge(unique, starts)
+        for key, calls in to_search.items():
+            violation = registers.from_nowhere(calls, starts[key])
+            if violation is not None:
+                violations[key] = violation
     else:
         for key, calls in by_key.items():
-            decided, wrong = _in_line(calls, model, starts[key])
-            if wrong is not None:
-                bad[key] = wrong
+            decided, violation = _in_line(calls, model, starts[key])
+            if violation is not None:
+                violations[key] = violation
             elif not decided:
-                left[key] = calls
+                to_search[key] = calls
     searched = {
-        key: [each for each in calls if each.outcome is not Outcome.FAIL or each.name == "refused"]
-        for key, calls in left.items()
-        if key not in bad
+        key: [call for call in calls if call.outcome is not Outcome.FAIL or call.name == "refused"]
+        for key, calls in to_search.items()
+        if key not in violations
     }
     models = {key: MODELS[model].make(starts[key]) for key in searched}
     more, undecided = searching.judge(searched, models, budget)
-    return bad | more, undecided
+    return violations | more, undecided
 
 
 def _in_line(calls: list[Call], model: str, start: Any) -> tuple[bool, Told | None]:
-    """Judge one object in linear time; return whether that was possible, and what is wrong."""
+    """Check one object in linear time; return whether that was conclusive, and any violation."""
     if model == "counter":
-        return counters.judge([each for each in calls if each.outcome is not Outcome.FAIL], start)
+        return counters.judge([call for call in calls if call.outcome is not Outcome.FAIL], start)
     if model == "set":
         return sets.judge(calls, start or ())
     if model in ("queue", "fifo-queue"):
         return queues.judge(calls, start or (), in_order=model == "fifo-queue")
-    texts = isinstance(start, str) or any(isinstance(each.result, str) for each in calls)
-    if model == "append" and not texts and all(each.name != "write" for each in calls):
+    is_string = isinstance(start, str) or any(isinstance(call.result, str) for call in calls)
+    if model == "append" and not is_string and all(call.name != "write" for call in calls):
         return lists.judge(calls, start or ())
     return False, None
 
@@ -176,14 +176,14 @@ def _finding(
     undecided: Sequence[Hashable],
 ) -> ObjectFinding:
     names = Counter(
-        each.name
-        for each in calls
-        if (each.name != "read" or each.reads)
-        and (each.outcome is not Outcome.FAIL or each.name == "refused")
+        call.name
+        for call in calls
+        if (call.name != "read" or call.reads)
+        and (call.outcome is not Outcome.FAIL or call.name == "refused")
     )
-    outcomes = Counter(each.outcome.value for each in calls)
+    outcomes = Counter(call.outcome.value for call in calls)
     operations = plural(names.total(), "operation")
-    witnesses = [told() for told in islice(bad.values(), WITNESSES_MAX)]
+    witnesses = [explain() for explain in islice(bad.values(), WITNESSES_MAX)]
     coverage = Coverage(names.total(), dict(outcomes), dict(names), objects)
     if bad:
         verdict = Verdict.VIOLATED

@@ -1,6 +1,6 @@
-"""Which object operations are of, told by their names and their values.
+"""Infers the model (the data type) of a history from operation names and values.
 
-A model that does not fit would find nothing wrong with anything, so it is refused.
+A model that does not match would accept any history, so it is rejected.
 """
 
 from collections.abc import Hashable, Iterable, Iterator, Sequence
@@ -13,7 +13,7 @@ from replication.analysis.values import comparable, in_words, is_collection, is_
 from replication.analysis.words import listed
 from replication.errors import ConfigError
 
-_OBJECTS = {  # the operations of each, and the models for it, the simplest first
+_OBJECTS = {  # the operations of each data type, and its models, simplest first
     ("read", "write"): ("register", "cas-register"),
     ("read", "write", "cas"): ("cas-register",),
     ("acquire", "release"): ("mutex",),
@@ -33,7 +33,7 @@ _EXPECTED = {
 
 
 def models_for(calls: Sequence[Call]) -> tuple[str, ...]:
-    """Return every model whose operations these are, the simplest first.
+    """Return every model that supports these operations, simplest first.
 
     Raises ConfigError if there is none.
     """
@@ -42,20 +42,20 @@ def models_for(calls: Sequence[Call]) -> tuple[str, ...]:
         return tuple(_read_alike(calls))
     if "add" in names and names <= {"read", "add"}:
         return _counter_or_set(calls)
-    found = next((models for known, models in _OBJECTS.items() if names <= {*known}), None)
-    if found is None:
+    matching = next((models for known, models in _OBJECTS.items() if names <= {*known}), None)
+    if matching is None:
         first = {call.name: call.line for call in reversed(calls)}
-        shown = [f"{name} (line {first[name]})" for name in sorted(first)]
-        raise ConfigError([f"no object has all of these operations: {listed(shown)}"])
-    if found == ("append",):
+        labels = [f"{name} (line {first[name]})" for name in sorted(first)]
+        raise ConfigError([f"no object has all of these operations: {listed(labels)}"])
+    if matching == ("append",):
         _expect(calls, "append", lambda result: is_collection(result) or isinstance(result, str))
-    return found
+    return matching
 
 
 def _read_alike(calls: Sequence[Call]) -> Iterator[str]:
-    """Yield what can have been read, where nothing was written."""
+    """Yield the models that match a read-only history."""
     yield from ("register", "cas-register")
-    results = [each.result for each in calls if each.reads and each.result is not None]
+    results = [call.result for call in calls if call.reads and call.result is not None]
     if all(map(is_number, results)):
         yield "counter"
     if all(map(is_collection, results)):
@@ -63,17 +63,17 @@ def _read_alike(calls: Sequence[Call]) -> Iterator[str]:
 
 
 def _counter_or_set(calls: Sequence[Call]) -> tuple[str, ...]:
-    read = next((each for each in calls if each.reads and each.result is not None), None)
-    counts = all(is_number(each.argument) for each in calls if each.name == "add")
+    read = next((call for call in calls if call.reads and call.result is not None), None)
+    numeric = all(is_number(call.argument) for call in calls if call.name == "add")
     if read is None:
-        return ("counter", "set") if counts else ("set",)
+        return ("counter", "set") if numeric else ("set",)
     if is_collection(read.result):
         _expect(calls, "set", is_collection)
         return ("set",)
-    if counts and isinstance(read.result, str):
+    if numeric and isinstance(read.result, str):
         raise ConfigError([f"{told(read)}: expected a number, or a list such as [1, 2] for a set"])
-    if not counts:
-        other = next(each for each in calls if each.name == "add" and not is_number(each.argument))
+    if not numeric:
+        other = next(call for call in calls if call.name == "add" and not is_number(call.argument))
         raise ConfigError(
             [f"{told(read)} and {told(other)}: a counter adds numbers, and a set is read as a list"]
         )
@@ -90,11 +90,11 @@ def _expect(calls: Iterable[Call], model: str, fits: Any) -> None:
 
 
 def refuse_misfit(calls: Sequence[Call], model: str) -> None:
-    """Raise ConfigError if these are no operations of ``model``, and name the one that fits."""
+    """Raise ConfigError, naming a matching model, if ``model`` does not match the operations."""
     fitting = models_for(calls)
     if model not in fitting:
-        called = {"refused": "cas", "txn": "transactions"}
-        names = sorted({called.get(call.name, call.name) for call in calls})
+        display_names = {"refused": "cas", "txn": "transactions"}
+        names = sorted({display_names.get(call.name, call.name) for call in calls})
         raise ConfigError(
             [
                 f"the operations are {listed(names)}: --model {model} does not fit them, "
@@ -104,9 +104,9 @@ def refuse_misfit(calls: Sequence[Call], model: str) -> None:
 
 
 def starts_of(model: str, initial: Any, calls: Sequence[Call]) -> dict[Hashable, Any]:
-    """Return what each key holds at first. ``initial`` may be a map with a value for each key.
+    """Return the initial value of each key. ``initial`` may be a map with a value per key.
 
-    Raises ConfigError if it is no value of the model.
+    Raises ConfigError if ``initial`` is not a valid value of the model.
     """
     keys = dict.fromkeys(call.key for call in calls)
     by_name = {_name(key): key for key in keys}
@@ -119,7 +119,7 @@ def starts_of(model: str, initial: Any, calls: Sequence[Call]) -> dict[Hashable,
     start = _start(model, initial)
     if model == "multi-register" and start:
         registers = {_name(key): key for call in calls for _, key, _ in call.argument}
-        start = {registers.get(str(name), name): comparable(each) for name, each in start.items()}
+        start = {registers.get(str(name), name): comparable(value) for name, value in start.items()}
     return dict.fromkeys(keys, start)
 
 
@@ -146,29 +146,30 @@ def _start(model: str, initial: Any) -> Any:
 
 
 def exact(calls: list[Call], starts: dict[Hashable, Any]) -> tuple[list[Call], dict[Hashable, Any]]:
-    """Return the calls of a counter with decimals that add up: 0.1 + 0.2 is 0.3.
+    """Convert a counter's calls and initial values to decimals, so that 0.1 + 0.2 is 0.3.
 
-    What a read returned may have been added in binary, so it is rounded to the digits of the rest.
+    The database may have summed in binary floating point, so a read's result is rounded to the
+    precision of the amounts if it differs only by a rounding error.
     """
     starts = {key: start or 0 for key, start in starts.items()}
-    amounts = [*(each.argument for each in calls if each.name == "add"), *starts.values()]
-    if not any(type(each) is float for each in (*amounts, *(each.result for each in calls))):
+    amounts = [*(call.argument for call in calls if call.name == "add"), *starts.values()]
+    if not any(type(number) is float for number in (*amounts, *(call.result for call in calls))):
         return calls, starts
-    digits = min(_digits(each) for each in amounts)
+    digits = min(_digits(amount) for amount in amounts)
     step = Decimal(1).scaleb(digits)
 
     def rounded(result: Any) -> Any:
         if not is_number(result):
             return result
-        found = Decimal(repr(result))
-        near = found.quantize(step)
-        return near if abs(found - near) < abs(near) * Decimal("1e-9") + step / 1_000_000 else found
+        value = Decimal(repr(result))
+        near = value.quantize(step)
+        return near if abs(value - near) < abs(near) * Decimal("1e-9") + step / 1_000_000 else value
 
     changed = [
-        replace(each, argument=Decimal(repr(each.argument)))
-        if each.name == "add"
-        else replace(each, result=rounded(each.result))
-        for each in calls
+        replace(call, argument=Decimal(repr(call.argument)))
+        if call.name == "add"
+        else replace(call, result=rounded(call.result))
+        for call in calls
     ]
     return changed, {key: Decimal(repr(start)) for key, start in starts.items()}
 

@@ -1,17 +1,18 @@
-"""How consistent a history is that is not linearizable, level by level.
+"""Checks of weaker consistency levels, for histories that are not linearizable.
 
-Each level includes the ones below it, since each looks for more of the same bad patterns
-(Bouajjani, Enea, Guerraoui and Hamza, "On verifying causal consistency", POPL 2017):
+Each level implies the ones below it, because it forbids more of the same bad patterns (Bouajjani,
+Enea, Guerraoui and Hamza, "On verifying causal consistency", POPL 2017). The violations are:
 
 - *session guarantees* (Terry et al. 1994): a read misses a write that its process had made or read,
   or one that the writer of such a write had made or read before;
-- *causal*: a read misses any write that it depends on, or shows a list in another order;
-- *sequential* (Lamport 1979): no order of all operations explains every read and keeps the order of
-  each process.
+- *causal*: a read misses any write that it depends on, or returns a list out of causal order;
+- *sequential* (Lamport 1979): no total order of the operations explains every read and preserves
+  the order of each process.
 
-A read of a register misses a write if the one that it shows came before it, as far as anybody knew.
-A read of a list or a set misses what it doesn't show. Real time plays no role but in *equal in the
-end*: once all writes had ended, everybody read the same. Linearizable histories have that too.
+A register read misses a write if it returns a value that causally precedes that write. A list or
+set read misses the elements that it lacks. Real time matters only for *convergence* (``EQUAL``):
+after all writes have completed, all processes read the same value. Linearizable histories also
+converge.
 """
 
 from collections import defaultdict
@@ -40,7 +41,7 @@ _CIRCLE_MAX = 6
 
 
 class Levels:
-    """The verdict on each level, and what broke it."""
+    """The verdict for each consistency level, and a witness for each violation."""
 
     def __init__(self) -> None:
         self.verdicts: dict[str, Verdict] = {}
@@ -48,72 +49,75 @@ class Levels:
         self.note = ""  # why weaker levels are unknown
 
     def broke(self, name: str, found: Witness) -> None:
-        """Note that a level was violated, and so all above it that include it."""
+        """Record a violation of a level and of all stronger levels that imply it."""
         above = [name] if name == EQUAL else [*LEVELS[LEVELS.index(name) : -1]]
-        for each in above:
-            if self.verdicts.get(each) is not Verdict.VIOLATED:
-                self.verdicts[each], self.witnesses[each] = Verdict.VIOLATED, found
+        for level in above:
+            if self.verdicts.get(level) is not Verdict.VIOLATED:
+                self.verdicts[level], self.witnesses[level] = Verdict.VIOLATED, found
 
 
 def levels_of(calls: Sequence[Call], model: str, starts: dict[Hashable, Any]) -> Levels:
-    """Return the weaker levels of a history that is not linearizable."""
-    found = Levels()
-    _look_at_the_end(found, calls, model)
+    """Check the weaker consistency levels of a history that is not linearizable."""
+    levels = Levels()
+    _look_at_the_end(levels, calls, model)
     if model not in (*_MANY, "register", "cas-register"):
-        return found
+        return levels
     try:
         graph = graph_of(calls, starts, many=model in _MANY)
     except UntoldError as error:
-        found.note = str(error)
-        return found
+        levels.note = str(error)
+        return levels
     except FromNowhereError:
         for name in (SESSIONS, CAUSAL, SEQUENTIAL):
-            found.verdicts[name] = Verdict.VIOLATED
-        return found
-    circle = graph.close()
-    if circle is not None:
-        found.verdicts[SESSIONS] = Verdict.UNKNOWN  # nothing says any more what is newer
-        found.broke(CAUSAL, _circular(graph, circle))
-        return found
+            levels.verdicts[name] = Verdict.VIOLATED
+        return levels
+    cycle = graph.close()
+    if cycle is not None:
+        levels.verdicts[SESSIONS] = Verdict.UNKNOWN  # with a cycle, "newer" is undefined
+        levels.broke(CAUSAL, _circular(graph, cycle))
+        return levels
     for name in (SESSIONS, CAUSAL):
-        found.verdicts[name] = Verdict.VALID
+        levels.verdicts[name] = Verdict.VALID
     misses = _misses_of_set if model in _MANY else _misses_of_register
     for name, known in ((SESSIONS, _sessions(graph)), (CAUSAL, graph.past)):
         missing = next(_missing(graph, known, misses), None)
         if missing is not None:
-            found.broke(name, _missed(graph, *missing))
-            return found
+            levels.broke(name, _missed(graph, *missing))
+            return levels
     reversed_ = _reversed(graph) if model == "append" else None
     if reversed_ is not None:
-        found.broke(CAUSAL, reversed_)
-        return found
-    _look_for_an_order(found, graph, model)
-    return found
+        levels.broke(CAUSAL, reversed_)
+        return levels
+    _look_for_an_order(levels, graph, model)
+    return levels
 
 
 def _sessions(graph: Graph) -> list[int]:
-    """Return by operation the writes that the four session guarantees want a read to show."""
-    every = sum(graph.writes.values())
+    """Return, per operation, the writes that the four session guarantees require it to see."""
+    all_writes = sum(graph.writes.values())
 
     def through(own: list[int]) -> list[int]:
-        """Return what each operation has from all that its process had ended before."""
-        found: dict[int | None, int] = {None: 0}
+        """Return, per operation, the union of ``own`` over its process's completed operations."""
+        unions: dict[int | None, int] = {None: 0}
         for node, (earlier, operation) in graph.joins.items():
-            found[node] = found[earlier] | own[operation]
-        return [found[graph.joined.get(node)] for node in range(len(graph.calls))]
+            unions[node] = unions[earlier] | own[operation]
+        return [unions[graph.joined.get(node)] for node in range(len(graph.calls))]
 
     made_or_read = through(
-        [graph.seen[each] | 1 << each & every for each in range(len(graph.calls))]
+        [graph.seen[node] | 1 << node & all_writes for node in range(len(graph.calls))]
     )
-    # The writer of something that was seen had made or read these before.
-    behind = []
+    # For each observed write, the writes that its process had made or read before it.
+    dependencies = []
     for node in range(len(graph.calls)):
-        found = 0
+        writes = 0
         for write in numbers(graph.seen[node] & ~made_or_read[node]):
-            found |= made_or_read[write]
-        behind.append(found)
-    heard = through(behind)
-    return [one | two | three for one, two, three in zip(made_or_read, behind, heard, strict=True)]
+            writes |= made_or_read[write]
+        dependencies.append(writes)
+    inherited = through(dependencies)
+    return [
+        own | direct | indirect
+        for own, direct, indirect in zip(made_or_read, dependencies, inherited, strict=True)
+    ]
 
 
 _Misses = Callable[[Graph, int, int], int]
@@ -124,14 +128,14 @@ def _misses_of_set(graph: Graph, node: int, known: int) -> int:
 
 
 def _misses_of_register(graph: Graph, node: int, known: int) -> int:
-    """Return the known writes that came after the one shown, or all if none was."""
+    """Return the known writes that follow the observed one; all if it read the initial value."""
     newer = known & graph.writes[graph.calls[node].key]
     source = graph.seen[node]
     return newer & graph.future[source.bit_length() - 1] if source else newer
 
 
 def _missing(graph: Graph, known: list[int], misses: _Misses) -> Iterator[tuple[int, int]]:
-    """Yield reads that miss a write, each with the last one that it misses."""
+    """Yield (read, last missed write) for each read that misses a write."""
     for node, call in enumerate(graph.calls):
         if call.reads or (call.name == "cas" and call.outcome is Outcome.OK):
             missed = misses(graph, node, known[node])
@@ -152,10 +156,10 @@ def _missed(graph: Graph, node: int, missed: int) -> Witness:
 
 
 def _reversed(graph: Graph) -> Witness | None:
-    """Return a read of a list that shows an element before one on which it depends."""
+    """Return a witness if a list read has an element before one that it causally depends on."""
     adders = _adders(graph)
     checked: dict[Hashable, tuple[Any, ...]] = {}
-    for read in sorted(filter(_reads, graph.calls), key=lambda each: -len(each.result)):
+    for read in sorted(filter(_reads, graph.calls), key=lambda call: -len(call.result)):
         if checked.get(read.key, ())[: len(read.result)] == read.result:
             continue
         checked[read.key], known = read.result, 0
@@ -176,7 +180,7 @@ def _reads(call: Call) -> bool:
 
 
 def _adders(graph: Graph) -> dict[tuple[Hashable, Hashable], int]:
-    """Return who added each element, by key and element."""
+    """Return the node that added each element, by key and element."""
     return {
         (call.key, call.argument): node for node, call in enumerate(graph.calls) if not call.reads
     }
@@ -193,13 +197,13 @@ def _circular(graph: Graph, circle: Sequence[int]) -> Witness:
 
 
 def _look_for_an_order(found: Levels, graph: Graph, model: str) -> None:
-    """Judge sequential consistency: by the order of lists and sets, or by what follows."""
+    """Check sequential consistency: directly for lists and sets, by inference for registers."""
     if model in _MANY:
         _order_of_elements(graph, in_order=model == "append")
-        circle = graph.close()
+        cycle = graph.close()
         found.verdicts[SEQUENTIAL] = Verdict.VALID
-        if circle is not None:
-            found.broke(SEQUENTIAL, _circular(graph, circle))
+        if cycle is not None:
+            found.broke(SEQUENTIAL, _circular(graph, cycle))
         return
     found.verdicts[SEQUENTIAL] = Verdict.UNKNOWN
     for _ in range(_ROUNDS_MAX):
@@ -207,73 +211,79 @@ def _look_for_an_order(found: Levels, graph: Graph, model: str) -> None:
             if explains(graph):
                 found.verdicts[SEQUENTIAL] = Verdict.VALID
             return
-        circle = graph.close()
-        if circle is not None:
-            found.broke(SEQUENTIAL, _circular(graph, circle))
+        cycle = graph.close()
+        if cycle is not None:
+            found.broke(SEQUENTIAL, _circular(graph, cycle))
             return
 
 
 def _order_of_elements(graph: Graph, *, in_order: bool) -> None:
-    """Put each read before what it does not show, and the elements of a list in their order."""
+    """Order each read before the writes that it lacks, and appends by their list position."""
     adders = _adders(graph)
     for node, call in enumerate(graph.calls):
         if call.reads:
             for write in graph.first_of_each(call.key, graph.writes[call.key] & ~graph.seen[node]):
                 graph.before[write].append(node)
             if in_order:
-                shown = [
-                    adders[call.key, each] for each in call.result if (call.key, each) in adders
+                observed = [
+                    adders[call.key, element]
+                    for element in call.result
+                    if (call.key, element) in adders
                 ]
-                for one, other in pairwise(shown):
-                    graph.before[other].append(one)
+                for earlier, later in pairwise(observed):
+                    graph.before[later].append(earlier)
 
 
 def _infer(graph: Graph) -> bool:
-    """Add what follows from the present order of registers; return whether there was anything.
+    """Add the edges that the current order implies for registers; return whether any are new.
 
-    What came before a read of a value was written before that value, and what was written after the
-    value came after the read.
+    A write that precedes a read also precedes the write that the read observed. A write that
+    follows the observed write also follows the read.
     """
-    news: list[tuple[int, int]] = []
+    edges: list[tuple[int, int]] = []
     for node, call in enumerate(graph.calls):
         if not call.reads and call.name != "cas":
             continue
         writes, source = graph.writes[call.key] & ~(1 << node), graph.seen[node]
         later = writes
         if source:
-            shown = source.bit_length() - 1
-            earlier = graph.past[node] & writes & ~source & ~graph.past[shown]
-            news += ((each, shown) for each in graph.last_of_each(call.key, earlier))
-            later = writes & graph.future[shown]
+            observed = source.bit_length() - 1
+            earlier = graph.past[node] & writes & ~source & ~graph.past[observed]
+            edges += ((write, observed) for write in graph.last_of_each(call.key, earlier))
+            later = writes & graph.future[observed]
         unordered = later & ~graph.future[node]
-        news += ((node, each) for each in graph.first_of_each(call.key, unordered))
-    for one, other in news:
-        graph.before[other].append(one)
-    return bool(news)
+        edges += ((node, write) for write in graph.first_of_each(call.key, unordered))
+    for predecessor, successor in edges:
+        graph.before[successor].append(predecessor)
+    return bool(edges)
 
 
 def _look_at_the_end(found: Levels, calls: Sequence[Call], model: str) -> None:
-    """Compare the last reads of all processes that began after every write had ended.
+    """Check convergence: compare each process's last read, if it began after all writes ended.
 
-    What timed out may still come, so it makes no difference.
+    A write that timed out may still take effect, so its value is ignored.
     """
     by_key: defaultdict[Hashable, list[Call]] = defaultdict(list)
     for call in calls:
         by_key[call.key].append(call)
-    for mine in by_key.values():
-        writes = [each for each in mine if each.name != "read" and each.outcome is not Outcome.FAIL]
-        ended_ns = max((each.complete_ns or 0 for each in writes), default=0)
-        open_ = {each.argument for each in writes if each.complete_ns is None}
+    for key_calls in by_key.values():
+        writes = [
+            call for call in key_calls if call.name != "read" and call.outcome is not Outcome.FAIL
+        ]
+        ended_ns = max((write.complete_ns or 0 for write in writes), default=0)
+        indeterminate = {write.argument for write in writes if write.complete_ns is None}
         last: dict[str, Call] = {}
-        for read in sorted(mine, key=begun):
+        for read in sorted(key_calls, key=begun):
             if read.reads and read.process is not None and read.invoke_ns > ended_ns:
                 last[read.process] = read
-        if model not in (*_MANY, "register", "cas-register") and (open_ or model != "counter"):
+        if model not in (*_MANY, "register", "cas-register") and (
+            indeterminate or model != "counter"
+        ):
             continue
-        shown = {_settled(read.result, open_, model): read for read in last.values()}
-        shown.pop(_OPEN, None)
-        if len(shown) > 1:
-            one, other, *_ = shown.values()
+        by_result = {_settled(read.result, indeterminate, model): read for read in last.values()}
+        by_result.pop(_OPEN, None)
+        if len(by_result) > 1:
+            one, other, *_ = by_result.values()
             text = f"After all writes had ended, {told(one)}, but {told(other)}."
             found.broke(EQUAL, witness(text, [one, other]))
             return
@@ -285,11 +295,11 @@ _OPEN = object()
 
 
 def _settled(result: Any, open_: set[Hashable], model: str) -> Hashable:
-    """Return what a read shows of the writes that had ended."""
+    """Return a read's result without indeterminate writes; ``_OPEN`` if it is such a value."""
     if model in _MANY:
         return (
             frozenset(result) - open_
             if model == "set"
-            else tuple(each for each in result if each not in open_)
+            else tuple(element for element in result if element not in open_)
         )
     return _OPEN if result in open_ else result

@@ -1,6 +1,6 @@
-"""Lists to which every element is appended once: a read shows the order of all appends before it.
+"""Linearizability of lists with unique elements: a read reveals the order of earlier appends.
 
-So all reads have to be beginnings of the longest one, and its order is the order of time.
+So every read must be a prefix of the longest one, whose order must agree with real time.
 """
 
 from collections import Counter
@@ -17,16 +17,16 @@ from replication.analysis.values import in_words
 
 
 def judge(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, Told | None]:
-    """Return whether the list could be judged, and how it contradicts a single copy."""
+    """Return whether the check was conclusive, and the linearizability violation if any."""
     added = Added(calls, "append", start)
-    wrong = added.from_nowhere()
-    if wrong is not None:
-        return True, wrong
-    times = Counter(start)
-    times.update(call.argument for mine in added.by_element.values() for call in mine)
-    if len(times) < times.total():
+    violation = added.from_nowhere()
+    if violation is not None:
+        return True, violation
+    occurrences = Counter(start)
+    occurrences.update(call.argument for appends in added.by_element.values() for call in appends)
+    if len(occurrences) < occurrences.total():
         return False, None
-    reads = sorted(added.reads, key=lambda each: len(each.result))
+    reads = sorted(added.reads, key=lambda read: len(read.result))
     longest = reads[-1] if reads else None
     order = (*start,) if longest is None else tuple(longest.result)
     if len(set(order)) < len(order):
@@ -40,20 +40,20 @@ def judge(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, Told | Non
 
 def _by_time(added: Added, reads: list[Call], order: tuple[Any, ...], begun: int) -> Told | None:
     placing, placed = Placing(), begun
-    for length, group in groupby(reads, key=lambda each: len(each.result)):
-        steps = [[*added.by_element[each]] for each in order[placed:length]]
+    for length, group in groupby(reads, key=lambda read: len(read.result)):
+        steps = [[*added.by_element[element]] for element in order[placed:length]]
         for step in (*steps, [*group]):
-            wrong = placing.contradiction(step)
-            if wrong is not None:
-                return partial(contradiction, *wrong, reads[-1])
+            conflict = placing.contradiction(step)
+            if conflict is not None:
+                return partial(contradiction, *conflict, reads[-1])
             placing.place(step)
         placed = length
-    wrong = placing.contradiction(added.unseen(order))
-    return None if wrong is None else partial(contradiction, *wrong, reads[-1])
+    conflict = placing.contradiction(added.unseen(order))
+    return None if conflict is None else partial(contradiction, *conflict, reads[-1])
 
 
 def _twice(read: Call) -> Witness:
-    element = next(each for each, times in Counter(read.result).items() if times > 1)
+    element = next(item for item, count in Counter(read.result).items() if count > 1)
     text = (
         f"{read_of(read, element)} twice, although it was appended once: {in_words(read.result)}."
     )

@@ -1,8 +1,9 @@
-"""Operations in a known order, held against real time.
+"""Checks a known order of operations against real time.
 
-If reads tell in which order the changes of an object took effect, no search is needed: place each
-operation as early as its predecessors allow, which is the latest beginning of them all. Who had
-ended before that contradicts the one that began last.
+If reads reveal the order in which an object's updates took effect, no search is needed. Each
+operation is linearized as early as its predecessors allow, which is at the latest of their
+invocations. An operation that completed before that time conflicts with the predecessor that was
+invoked last.
 """
 
 from collections.abc import Iterable
@@ -11,15 +12,15 @@ from replication.analysis.calls import Call
 
 
 class Placing:
-    """The operations placed so far, each step after all of the one before."""
+    """The operations linearized so far. Each batch follows all operations of the previous one."""
 
     def __init__(self) -> None:
-        self._last: Call | None = None  # of those placed, the last to begin
+        self._last: Call | None = None  # the placed operation that was invoked last
 
     def contradiction(self, calls: Iterable[Call]) -> tuple[Call, Call] | None:
-        """Return (earlier in the order, later in the order) if the later one had ended before.
+        """Return (predecessor, call) if a call completed before a predecessor was invoked.
 
-        ``calls`` come after all that were placed.
+        ``calls`` are ordered after all placed operations.
         """
         if self._last is None:
             return None

@@ -1,8 +1,9 @@
-"""Queues into which each element is put once: it comes out at most once, and only after it went in.
+"""Linearizability of queues with unique elements.
 
-What went in and did not come out is still there, so a queue that says it is empty contradicts it.
-In a queue that keeps the order nothing overtakes (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented
-linearizability proofs", CONCUR 2013: these four patterns are all there is).
+An element is dequeued at most once, and only after it was enqueued. A dequeue must not find the
+queue empty while it contains an element. In a FIFO queue, no element overtakes another. These four
+patterns cover all violations (Henzinger, Sezgin and Vafeiadis, "Aspect-oriented linearizability
+proofs", CONCUR 2013).
 """
 
 from bisect import bisect_left
@@ -20,8 +21,8 @@ from replication.history import Outcome
 def judge(
     calls: Sequence[Call], start: Sequence[Hashable], *, in_order: bool
 ) -> tuple[bool, Told | None]:
-    """Return whether the queue could be judged, and how it contradicts a single copy."""
-    put = {
+    """Return whether the check was conclusive, and the linearizability violation if any."""
+    enqueues = {
         element: Call(None, "enqueue", element, None, None, at - len(start), -1, Outcome.OK, 0)
         for at, element in enumerate(start)
     }
@@ -30,69 +31,71 @@ def judge(
         if call.name == "enqueue":
             if call.outcome is Outcome.FAIL:
                 failed[call.argument] = call
-            elif put.setdefault(call.argument, call) is not call:
+            elif enqueues.setdefault(call.argument, call) is not call:
                 return False, None
-    taken: dict[Hashable, Call] = {}
-    # A dequeue without an answer may have taken anything.
-    sure = not any(each.name == "dequeue" and each.outcome is Outcome.UNKNOWN for each in calls)
-    for call in sorted((each for each in calls if each.dequeues), key=begun):
+    dequeues: dict[Hashable, Call] = {}
+    # A dequeue of unknown outcome may have removed any element.
+    determinate = not any(
+        call.name == "dequeue" and call.outcome is Outcome.UNKNOWN for call in calls
+    )
+    for call in sorted((call for call in calls if call.dequeues), key=begun):
         if call.result is None:
             continue
-        other = taken.setdefault(call.result, call)
-        write = put.get(call.result)
+        other = dequeues.setdefault(call.result, call)
+        write = enqueues.get(call.result)
         if write is None:
             return True, partial(_from_nowhere, call, failed.get(call.result))
         if other is not call:
             return True, partial(_twice, call, other)
         if call.complete_ns is not None and call.complete_ns < write.invoke_ns:
             return True, partial(_early, call, write)
-    left = [each for element, each in put.items() if element not in taken]
-    pairs = [(put[element], call) for element, call in taken.items()]
-    if sure:
-        pairs += ((each, None) for each in left if each.complete_ns is not None)  # type: ignore[misc]
-    wrong = _overtaken(pairs) if in_order else None
-    return True, wrong or (_not_empty(calls, pairs) if sure else None)
+    remaining = [enqueue for element, enqueue in enqueues.items() if element not in dequeues]
+    pairs = [(enqueues[element], call) for element, call in dequeues.items()]
+    if determinate:
+        pairs += ((enqueue, None) for enqueue in remaining if enqueue.complete_ns is not None)  # type: ignore[misc]
+    violation = _overtaken(pairs) if in_order else None
+    return True, violation or (_not_empty(calls, pairs) if determinate else None)
 
 
-_Pairs = Sequence[tuple[Call, Call | None]]  # who put an element in, and who took it
+_Pairs = Sequence[tuple[Call, Call | None]]  # the enqueue and dequeue of each element
 
 
 def _overtaken(pairs: _Pairs) -> Told | None:
-    """Return an element that was taken before one that had been put in before it."""
+    """Return a violation if an element was dequeued before one that was enqueued earlier."""
     waiting: list[tuple[int, int]] = []
-    longest: tuple[float, int] = (-1, -1)  # among those put in before: the last to be taken
-    for at in sorted(range(len(pairs)), key=lambda each: begun(pairs[each][0])):
-        put, taken = pairs[at]
-        while waiting and waiting[0][0] < put.invoke_ns:
+    longest: tuple[float, int] = (-1, -1)  # of the elements enqueued earlier, the last dequeued
+    for at in sorted(range(len(pairs)), key=lambda index: begun(pairs[index][0])):
+        enqueue, dequeue = pairs[at]
+        while waiting and waiting[0][0] < enqueue.invoke_ns:
             other = heappop(waiting)[1]
             later = pairs[other][1]
             longest = max(longest, (NEVER if later is None else later.invoke_ns, other))
-        if taken is not None and (taken.complete_ns or NEVER) < longest[0]:
-            return partial(_overtook, put, taken, *pairs[longest[1]])
-        heappush(waiting, (NEVER if put.complete_ns is None else put.complete_ns, at))
+        if dequeue is not None and (dequeue.complete_ns or NEVER) < longest[0]:
+            return partial(_overtook, enqueue, dequeue, *pairs[longest[1]])
+        heappush(waiting, (NEVER if enqueue.complete_ns is None else enqueue.complete_ns, at))
     return None
 
 
 def _not_empty(calls: Sequence[Call], pairs: _Pairs) -> Told | None:
-    """Return a dequeue that found nothing although something was there all the time."""
-    inside = sorted(
-        (put.complete_ns, NEVER if taken is None else taken.invoke_ns, at)
-        for at, (put, taken) in enumerate(pairs)
-        if put.complete_ns is not None
-        and put.complete_ns < (NEVER if taken is None else taken.invoke_ns)
+    """Return a violation if a dequeue found the queue empty although it never was meanwhile."""
+    intervals = sorted(
+        (enqueue.complete_ns, NEVER if dequeue is None else dequeue.invoke_ns, at)
+        for at, (enqueue, dequeue) in enumerate(pairs)
+        if enqueue.complete_ns is not None
+        and enqueue.complete_ns < (NEVER if dequeue is None else dequeue.invoke_ns)
     )
-    joined: list[tuple[int, int, int]] = []  # times without a gap, each with who was there first
-    for start, end, at in inside:
-        if joined and start < joined[-1][1]:
-            joined[-1] = joined[-1][0], max(joined[-1][1], end), joined[-1][2]
+    merged: list[tuple[int, int, int]] = []  # merged intervals, each with its first element
+    for start, end, at in intervals:
+        if merged and start < merged[-1][1]:
+            merged[-1] = merged[-1][0], max(merged[-1][1], end), merged[-1][2]
         else:
-            joined.append((start, end, at))
+            merged.append((start, end, at))
     for call in calls:
         if call.dequeues and call.result is None and call.complete_ns is not None:
-            found = bisect_left(joined, (call.invoke_ns, -1, -1)) - 1
-            if found >= 0 and joined[found][1] > call.complete_ns:
-                there = next(at for start, end, at in inside if start < call.invoke_ns < end)
-                return partial(_was_there, call, pairs[there][0])
+            index = bisect_left(merged, (call.invoke_ns, -1, -1)) - 1
+            if index >= 0 and merged[index][1] > call.complete_ns:
+                present = next(at for start, end, at in intervals if start < call.invoke_ns < end)
+                return partial(_was_there, call, pairs[present][0])
     return None
 
 

@@ -1,4 +1,4 @@
-"""Registers: those whose written values differ are judged by zones, all keys at once."""
+"""Linearizability of registers with unique written values, by zones, for all keys at once."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Iterator, Sequence
@@ -23,7 +23,7 @@ from replication.history import Outcome
 
 
 def is_told_by_reads(calls: Sequence[Call], start: Hashable) -> bool:
-    """Return whether every read tells which write of this key it saw."""
+    """Return whether a key has only reads and unique writes, so each read identifies a write."""
     written = [start]
     for call in calls:
         if call.name == "write":
@@ -35,24 +35,24 @@ def is_told_by_reads(calls: Sequence[Call], start: Hashable) -> bool:
 
 
 def held_before(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
-    """Return by key what it may have held before the history began.
+    """Return the inferred initial value of each key that has one.
 
-    That is a value which nobody wrote, read before any write of its key had ended; the only one.
+    That is the key's only value that was read but never written, provided that its first read began
+    before any write of the key had completed.
     """
     written: defaultdict[Hashable, set[Hashable]] = defaultdict(set)
     ended_ns: defaultdict[Hashable, int] = defaultdict(lambda: NEVER)
-    unwritten: dict[
-        Hashable, Call | None
-    ] = {}  # the first read of each key; None: there are several
+    # By key: the first read of an unwritten value, or None if there are several such values.
+    unwritten: dict[Hashable, Call | None] = {}
     for call in calls:
         if call.name in ("write", "cas"):
             written[call.key].add(call.argument if call.name == "write" else call.argument[1])
             if call.complete_ns is not None and call.outcome is Outcome.OK:
                 ended_ns[call.key] = min(call.complete_ns, ended_ns[call.key])
-    for call in sorted((each for each in calls if each.reads), key=begun):
+    for call in sorted((call for call in calls if call.reads), key=begun):
         if call.result not in written[call.key]:
-            known = unwritten.setdefault(call.key, call)
-            if known is not None and known.result != call.result:
+            first_read = unwritten.setdefault(call.key, call)
+            if first_read is not None and first_read.result != call.result:
                 unwritten[call.key] = None
     return {
         key: read.result
@@ -62,7 +62,7 @@ def held_before(calls: Sequence[Call]) -> dict[Hashable, Hashable]:
 
 
 def from_nowhere(calls: Sequence[Call], start: Hashable) -> Told | None:
-    """Return a read, or a compare-and-set, of a value that the key can never have had."""
+    """Return a violation if a read or compare-and-set observed a value that was never written."""
     possible, failed = {start}, dict[Hashable, Call]()
     for call in calls:
         if call.name in ("write", "cas"):
@@ -81,12 +81,12 @@ def from_nowhere(calls: Sequence[Call], start: Hashable) -> Told | None:
 
 def _from_nowhere(call: Call, failed: Call | None) -> Witness:
     if failed is not None:
-        whose = (
+        clause = (
             "whose write"
             if call.name == "read"
             else f"although writing {in_words(call.argument[0])}"
         )
-        text = f"{told(call)}, {whose} had failed ({lines(failed)})."
+        text = f"{told(call)}, {clause} had failed ({lines(failed)})."
         return witness(text, [call, failed])
     if call.name == "read" and call.result is None:
         return witness(f"{told(call)}, although it never held nothing.", [call])
@@ -97,32 +97,32 @@ def _from_nowhere(call: Call, failed: Call | None) -> Witness:
 def judge(
     by_key: dict[Hashable, list[Call]], starts: dict[Hashable, Hashable]
 ) -> dict[Hashable, Told]:
-    """Return how keys contradict a single copy, the first contradiction of each.
+    """Return the first linearizability violation of each key that has one.
 
-    Every read has to tell which write it saw.
+    Every read must identify the write that it observed.
     """
-    bad: dict[Hashable, Told] = {}
+    violations: dict[Hashable, Told] = {}
     rows: list[Call] = []
     for key, calls in by_key.items():
-        wrong = from_nowhere(calls, starts[key])
-        if wrong is not None:
-            bad[key] = wrong
+        violation = from_nowhere(calls, starts[key])
+        if violation is not None:
+            violations[key] = violation
         else:
             rows += (
-                each
-                for each in calls
-                if each.reads or (each.name == "write" and each.outcome is not Outcome.FAIL)
+                call
+                for call in calls
+                if call.reads or (call.name == "write" and call.outcome is not Outcome.FAIL)
             )
     keys = {key: number for number, key in enumerate(by_key)}
     columns = RegisterColumns.of(_numbered(rows, keys, starts))
-    found = contradictions(columns)
-    assert not len(found.nowhere), "reads of unwritten values were sorted out"
-    for row in found.early.tolist():
-        bad.setdefault(rows[row].key, partial(_early, rows[row], rows))
-    for several in found.exclusive.tolist():
-        shown = [rows[row] for row in several]
-        bad.setdefault(shown[0].key, partial(_stale, shown, rows))
-    return bad
+    conflicts = contradictions(columns)
+    assert not len(conflicts.nowhere), "reads of unwritten values were sorted out"
+    for row in conflicts.early.tolist():
+        violations.setdefault(rows[row].key, partial(_early, rows[row], rows))
+    for group in conflicts.exclusive.tolist():
+        evidence = [rows[row] for row in group]
+        violations.setdefault(evidence[0].key, partial(_stale, evidence, rows))
+    return violations
 
 
 def _numbered(
@@ -146,14 +146,17 @@ def _numbered(
 
 
 def _write_of(read: Call, rows: Sequence[Call]) -> Call | None:
-    """Return who wrote what was read, or the write itself; None: it was there at first."""
+    """Return the write that a read observed, or None for the initial value.
+
+    If ``read`` is itself a write, it is returned.
+    """
     if read.name == "write":
         return read
     return next(
         (
-            each
-            for each in rows
-            if each.name == "write" and each.key == read.key and each.argument == read.result
+            call
+            for call in rows
+            if call.name == "write" and call.key == read.key and call.argument == read.result
         ),
         None,
     )
@@ -168,15 +171,15 @@ def _early(read: Call, rows: Sequence[Call]) -> Witness:
 
 @dataclass(slots=True)
 class _Value:
-    """A value of a key, with the operations that best prove its presence."""
+    """A value of a key, with the operations that bound the time in which it was current."""
 
-    first: Call  # the first to end: the value was there by then
-    last: Call  # the last to begin: the value was there after that
-    write: Call | None  # None: the key began with it
+    first: Call  # first to complete: the value was written by then
+    last: Call  # last to be invoked: the value was current after that
+    write: Call | None  # None for the initial value
 
 
 def _stale(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
-    """Tell of two values of which each was there after the other: the older one was read late."""
+    """Explain a stale read: each of two values was observed after the other."""
     old, new = (
         _Value(first, last, _write_of(last, rows)) for first, last in (shown[:2], shown[2:])
     )
@@ -187,11 +190,13 @@ def _stale(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
         and begun(new.write) < begun(old.write)
     ):
         old, new = new, old
-    bad = old.last
-    proof = new.write if new.write is not None and ended_before(new.write, bad) else new.first
-    text = f"{told(bad)}, although {told(proof, had=True)} before that."
+    stale_read = old.last
+    proof = (
+        new.write if new.write is not None and ended_before(new.write, stale_read) else new.first
+    )
+    text = f"{told(stale_read)}, although {told(proof, had=True)} before that."
     if old.write is None:
-        return witness(text, [bad, proof])
+        return witness(text, [stale_read, proof])
     assert new.write is not None, "the value at the beginning is the oldest"
     earlier = old.write if ended_before(old.write, new.last) else old.first
     if ended_before(earlier, new.write):
@@ -199,11 +204,11 @@ def _stale(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
             f" {_value(new)} is newer: {told(earlier, had=True)} before {who(new.write)} began to "
             f"write it ({lines(new.write)})."
         )
-        return witness(text, [bad, proof, earlier, new.write])
+        return witness(text, [stale_read, proof, earlier, new.write])
     text += (
         f" But {told(earlier, had=True)} before {told(new.last)}: the value went back and forth."
     )
-    return witness(text, [bad, proof, earlier, new.last])
+    return witness(text, [stale_read, proof, earlier, new.last])
 
 
 def _value(value: _Value) -> str:

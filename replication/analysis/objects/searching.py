@@ -1,7 +1,8 @@
-"""Objects whose reads do not tell what they saw: judged by search, one key after the other.
+"""Linearizability search, key by key, for objects whose reads do not identify their writes.
 
-First a prune that is sound for values that only one operation sets: an indeterminate one that
-nobody saw is dropped, one that was seen has ended with the first read that saw it.
+The history is pruned first, which is sound for values that only one operation writes: an
+indeterminate operation is dropped if no read observed it, and otherwise completes with the first
+read that did.
 """
 
 from collections import Counter
@@ -25,51 +26,51 @@ def judge(
     models: dict[Hashable, Register | Accumulator],
     budget: Budget,
 ) -> tuple[dict[Hashable, Told], list[Hashable]]:
-    """Return the objects without an order, and those for which the budget was too small."""
+    """Return the violations by key, and the keys for which the search budget ran out."""
     ordered = {
         key: sorted(_without_unseen(calls, models[key]), key=begun) for key, calls in by_key.items()
     }
     orders = search_each(
         by_key, lambda key: (_steps(ordered[key], models[key]), models[key]), budget
     )
-    bad: dict[Hashable, Told] = {
+    violations: dict[Hashable, Told] = {
         key: partial(_no_order, ordered[key], models[key])
         for key, order in orders.items()
         if order.verdict is Verdict.VIOLATED
     }
-    return bad, [key for key, order in orders.items() if order.verdict is Verdict.UNKNOWN]
+    return violations, [key for key, order in orders.items() if order.verdict is Verdict.UNKNOWN]
 
 
 def _without_unseen(calls: list[Call], model: Model) -> Iterator[Call]:
-    """Leave out indeterminate operations that nobody can have noticed."""
-    # A refusal judges what was not there; a text or list that is also written as a whole hides
-    # what it held before.
-    anything = any(each.name == "refused" for each in calls) or (
-        not isinstance(model, Register) and any(each.name == "write" for each in calls)
+    """Yield the calls, except indeterminate ones that no operation can have observed."""
+    # A failed compare-and-set may have observed any other value. Overwriting a whole string or list
+    # hides its earlier content.
+    unprunable = any(call.name == "refused" for call in calls) or (
+        not isinstance(model, Register) and any(call.name == "write" for call in calls)
     )
-    seen = None if anything else _seen(calls)
+    seen = None if unprunable else _seen(calls)
     for call in calls:
-        noticed = seen is None or call.name not in _SETTERS or _sets(call) in seen
-        if call.complete_ns is not None or (noticed and model.changes(call.action)):
+        observed = seen is None or call.name not in _SETTERS or _sets(call) in seen
+        if call.complete_ns is not None or (observed and model.changes(call.action)):
             yield call
 
 
 def _seen(calls: list[Call]) -> set[Hashable] | None:
-    """Return every value or element that somebody read or compared with; None: cannot be told."""
-    found: set[Hashable] = set()
+    """Return every value or element that was read or compared with, or None if that is unknown."""
+    values: set[Hashable] = set()
     for call in calls:
         if call.name == "cas":
-            found.add(call.argument[0])
+            values.add(call.argument[0])
         elif call.name == "add" and isinstance(call.argument, int | float):
-            if not all(isinstance(each.result, list | tuple) for each in calls if each.reads):
-                return None  # a counter: an addition cannot be told from others
+            if not all(isinstance(other.result, list | tuple) for other in calls if other.reads):
+                return None  # a counter: additions are indistinguishable
         elif call.reads:
             if isinstance(call.result, list | tuple | frozenset):
-                found.update(call.result)
-            elif isinstance(call.result, str) and any(each.name == "append" for each in calls):
-                return None  # a text may hold it anywhere
-            found.add(call.result)
-    return found
+                values.update(call.result)
+            elif isinstance(call.result, str) and any(other.name == "append" for other in calls):
+                return None  # a string may contain the appended value anywhere
+            values.add(call.result)
+    return values
 
 
 def _sets(call: Call) -> Hashable:
@@ -78,34 +79,34 @@ def _sets(call: Call) -> Hashable:
 
 
 def _steps(calls: list[Call], model: Model) -> list[Step]:
-    """Return each as a step. An indeterminate one ends with the first read that saw it.
+    """Return the calls as search steps. An indeterminate one ends with its first observing read.
 
-    Only where no other operation sets the same, and it was not there from the beginning: nothing
-    else can have been seen then.
+    This applies only if its value is neither written by another operation nor initial, so that the
+    read cannot have observed anything else.
     """
-    setters = Counter(_sets(each) for each in calls if each.name in _SETTERS)
-    unsaid = any(each.name not in ("read", "write", "append") for each in calls)
+    setters = Counter(_sets(call) for call in calls if call.name in _SETTERS)
+    has_other_operations = any(call.name not in ("read", "write", "append") for call in calls)
     shows = _is if isinstance(model, Register) else _has
 
     def alone(call: Call) -> bool:
-        once = not unsaid and setters[_sets(call)] == 1
+        once = not has_other_operations and setters[_sets(call)] == 1
         return once and not _has(model.initial, _sets(call))
 
-    found = []
+    steps = []
     for call in calls:
         end_ns = call.complete_ns
         if end_ns is None and alone(call):
             ends = [
-                each.complete_ns
-                for each in calls
-                if each.reads
-                and each.complete_ns is not None
-                and each.complete_ns >= call.invoke_ns
-                and shows(each.result, _sets(call))
+                read.complete_ns
+                for read in calls
+                if read.reads
+                and read.complete_ns is not None
+                and read.complete_ns >= call.invoke_ns
+                and shows(read.result, _sets(call))
             ]
             end_ns = min(ends, default=None)
-        found.append(Step(call.invoke_ns, end_ns, call.action))
-    return found
+        steps.append(Step(call.invoke_ns, end_ns, call.action))
+    return steps
 
 
 def _is(result: Any, value: Hashable) -> bool:
@@ -117,48 +118,48 @@ def _has(result: Any, value: Hashable) -> bool:
 
 
 def _no_order(ordered: list[Call], model: Model) -> Witness:
-    """Tell the first answer that no order explains, and what the object held instead."""
+    """Explain the first result that no linearization allows, and the state expected instead."""
     steps = _steps(ordered, model)
     culprit, at_ns, order = first_inexplicable(steps, model)
     call = ordered[culprit]
-    under_way = [
-        each
-        for each, step in zip(ordered, steps, strict=True)
-        if each is not call
+    concurrent = [
+        other
+        for other, step in zip(ordered, steps, strict=True)
+        if other is not call
         and step.invoke_ns <= at_ns
         and (step.complete_ns is None or step.complete_ns >= call.invoke_ns)
     ][:_UNDER_WAY_MAX]
-    text, shown = f"{told(call)}, which no order of the operations until then explains", [call]
+    text, evidence = f"{told(call)}, which no order of the operations until then explains", [call]
     if order is not None:
         state: Any = model.initial
         for index in order:
             state = model.apply(state, steps[index].action)
         done = [ordered[index] for index in order]
-        open_ = any(model.changes(each.action) for each in under_way)
-        reason, proof = _instead(call, state, done, open_)
-        text, shown = f"{told(call)}{reason}", [call, *proof]
-    if under_way:
-        text += f". Under way meanwhile: {listed([told(each) for each in under_way])}"
-    return witness(f"{text}.", [*shown, *under_way])
+        state_may_vary = any(model.changes(other.action) for other in concurrent)
+        reason, proof = _instead(call, state, done, state_may_vary)
+        text, evidence = f"{told(call)}{reason}", [call, *proof]
+    if concurrent:
+        text += f". Under way meanwhile: {listed([told(other) for other in concurrent])}"
+    return witness(f"{text}.", [*evidence, *concurrent])
 
 
 def _instead(call: Call, state: Any, done: list[Call], open_: bool) -> tuple[str, list[Call]]:
-    """Return what the object held in one order of what was ``done`` before, and who shows it."""
+    """Describe the state after the linearized calls ``done``; return the text and its evidence."""
     if call.name in ("acquire", "release"):
-        last = next((each for each in reversed(done) if each.name == "acquire"), None)
+        last = next((earlier for earlier in reversed(done) if earlier.name == "acquire"), None)
         if call.name == "release" or last is None:
             return ", when nobody held it" if call.name == "release" else ", when it was held", []
         return f", although {told(last, had=True)} and nobody had released it", [last]
     if isinstance(call.result, str) and call.name == "read":
         for part in state:
             if str(part) not in call.result:
-                added = next((each for each in done if each.argument == part), None)
+                added = next((earlier for earlier in done if earlier.argument == part), None)
                 if added is not None:
                     return f" without {in_words(part)}, although {told(added, had=True)}", [added]
-    changes = [each for each in done if each.name in ("write", "cas")]
+    changes = [earlier for earlier in done if earlier.name in ("write", "cas")]
     if changes and ended_before(changes[-1], call):
         return f", although {told(changes[-1], had=True)} before that", [changes[-1]]
-    held = in_words(state[0] if len(state) == 1 else state)
+    value = in_words(state[0] if len(state) == 1 else state)
     if open_:
-        return f", when it can only have held something else, such as {held}", []
-    return f", when it held {held}", []
+        return f", when it can only have held something else, such as {value}", []
+    return f", when it held {value}", []

@@ -1,6 +1,6 @@
-"""Sets that only grow: of two reads one has to show all that the other does.
+"""Linearizability of grow-only sets: of any two reads, one must be a subset of the other.
 
-So reads have an order by size. What appears between two of them was added between them.
+So reads are ordered by size, and an element that appears between two reads was added between them.
 """
 
 from collections.abc import Hashable, Iterable, Sequence
@@ -15,43 +15,47 @@ from replication.analysis.values import in_words
 
 
 def judge(calls: Sequence[Call], start: Iterable[Hashable]) -> tuple[bool, Told | None]:
-    """Return that the set could be judged, and how it contradicts a single copy."""
+    """Return True (the check is always conclusive), and the linearizability violation if any."""
     added = Added(calls, "add", start)
-    wrong = added.from_nowhere()
-    return True, wrong or _by_time(added)
+    violation = added.from_nowhere()
+    return True, violation or _by_time(added)
 
 
 def _by_time(added: Added) -> Told | None:
-    placing, held, shown = Placing(), frozenset(added.start), None
+    placing, elements, last_read = Placing(), frozenset(added.start), None
     for result, group in groupby(
-        sorted(added.reads, key=lambda each: len(set(each.result))),
-        key=lambda each: frozenset(each.result),
+        sorted(added.reads, key=lambda read: len(set(read.result))),
+        key=lambda read: frozenset(read.result),
     ):
         reads = [*group]
-        if not held <= result:
-            return partial(_crossed, reads[0], shown, held - result)
-        # One of several additions of an element is the first: the others may come any time later.
-        news = [added.by_element[each] for each in result - held]
+        if not elements <= result:
+            return partial(_crossed, reads[0], last_read, elements - result)
+        # If an element was added several times, only the first addition is placed; the others may
+        # take effect at any later time.
+        additions = [added.by_element[element] for element in result - elements]
         for step, first in (
-            ([each for calls in news for each in calls], [min(each, key=begun) for each in news]),
+            (
+                [call for calls in additions for call in calls],
+                [min(calls, key=begun) for calls in additions],
+            ),
             (reads, reads),
         ):
-            wrong = placing.contradiction(step)
-            if wrong is not None:
-                return partial(contradiction, *wrong, reads[0])
+            conflict = placing.contradiction(step)
+            if conflict is not None:
+                return partial(contradiction, *conflict, reads[0])
             placing.place(first)
-        held, shown = result, reads[0]
-    wrong = placing.contradiction(added.unseen(held))
-    return None if wrong is None else partial(contradiction, *wrong, shown)
+        elements, last_read = result, reads[0]
+    conflict = placing.contradiction(added.unseen(elements))
+    return None if conflict is None else partial(contradiction, *conflict, last_read)
 
 
 def _crossed(read: Call, other: Call | None, missing: frozenset[Hashable]) -> Witness:
-    """Tell of two reads that each lack something of the other."""
+    """Explain two reads of which neither is a subset of the other, or a lost initial element."""
     lost = next(iter(missing))
     if other is None:
         text = f"{_without(read, lost)}, although the set began with it."
         return witness(text, [read])
-    extra = next(each for each in read.result if each not in other.result)
+    extra = next(element for element in read.result if element not in other.result)
     text = (
         f"{_without(read, lost)}, and {read_of(other, lost)} without {in_words(extra)}: the set "
         "never held only one of both."
@@ -60,7 +64,7 @@ def _crossed(read: Call, other: Call | None, missing: frozenset[Hashable]) -> Wi
 
 
 def _without(read: Call, lost: Hashable) -> str:
-    shown = next((each for each in read.result), None)
-    if shown is None:
+    present = next((element for element in read.result), None)
+    if present is None:
         return f"{read_of(read, None)}"
-    return f"{read_of(read, shown)} without {in_words(lost)}"
+    return f"{read_of(read, present)} without {in_words(lost)}"

@@ -1,10 +1,11 @@
-"""Transactions, judged by isolation level.
+"""Isolation checker for transaction histories.
 
-    Transactions ──list_levels, register_levels──▶ Judgement: what breaks each level
-    Judgement ──levels, words──▶ TransactionFinding: the strongest that holds, and why no other does
+    Transactions ──list_levels, register_levels──▶ Judgement: the violation of each level
+    Judgement ──levels, words──▶ TransactionFinding: the strongest valid level, with witnesses
 
-Begin with ``levels``, which says what breaks each level, and ``graph``: a level is a sort of cycle
-that must not be. ``lists`` reads the order of versions from the reads. Registers do not show it, so
-``guess`` takes it from time, and ``orders`` asks ``choices`` where that fails. ``cycles`` finds the
-shortest one to tell, ``bank`` judges transfers by their total.
+Start with ``levels``, which defines the levels, and ``graph``: each level forbids a class of
+dependency cycles. ``lists`` derives the version order from the reads. Register reads do not reveal
+it, so ``guess`` estimates it from real time, and ``orders`` calls the solver in ``choices`` where
+the estimate fails. ``cycles`` finds the shortest cycle to report. ``bank`` checks the total balance
+of a transfer workload.
 """

@@ -1,8 +1,8 @@
-"""Transfers between accounts: whoever reads all of them finds the same total, and none below zero.
+"""Checker for bank transfers: every read of all accounts has the same total and no overdraft.
 
-Under snapshot isolation a read shows one moment, and of two transfers from an account one sees the
-other. So this shows whether it holds without any value being written only once, as in a real
-application (Jepsen's bank workload, ``jepsen.tests.bank``).
+Under snapshot isolation a read sees one snapshot, and of two transfers from an account, one sees
+the other. So this tests snapshot isolation without unique written values, as in a real application
+(Jepsen's bank workload, ``jepsen.tests.bank``).
 """
 
 from collections.abc import Hashable, Mapping, Sequence
@@ -30,47 +30,53 @@ def are_transfers(calls: Sequence[Call]) -> bool:
 
 
 def _balances(call: Call) -> dict[Hashable, Any]:
-    """Return the balance of each account, nothing if a read does not show them."""
-    found = call.result if isinstance(call.result, tuple) else ()
-    if all(isinstance(each, tuple) and len(each) == 2 and is_number(each[1]) for each in found):
-        return dict(found)
+    """Return the balance of each account, or an empty dict if the result has another shape."""
+    entries = call.result if isinstance(call.result, tuple) else ()
+    if all(
+        isinstance(entry, tuple) and len(entry) == 2 and is_number(entry[1]) for entry in entries
+    ):
+        return dict(entries)
     return {}
 
 
 def judge_transfers(
     history: Transfers, promised: Level | None = None, initial: Mapping[Hashable, Any] | None = None
 ) -> TransactionFinding:
-    """Return whether all reads fit snapshot isolation. Weaker levels promise nothing here.
+    """Check all reads against snapshot isolation. Weaker levels guarantee nothing here.
 
-    ``initial`` has the balances at first; without it the first read does.
+    ``initial`` gives the initial balances; without it, the first read sets the expected total.
     """
     reads = [call for call in history.calls if call.name == "read" and call.outcome is Outcome.OK]
     expected = sum(initial.values()) if initial else None
-    wrong: list[Witness] = []
+    violations: list[Witness] = []
     for call in reads:
         balances = _balances(call)
         total = sum(balances.values())
         if expected is None:
             expected = total
-        below = [account for account, balance in balances.items() if balance < 0]
+        overdrawn = [account for account, balance in balances.items() if balance < 0]
         if total != expected:
-            wrong.append(_witness(call, f"found {total} in all accounts together, not {expected}"))
-        elif below:
-            balance = in_words(balances[below[0]])
-            wrong.append(_witness(call, f"found {balance} in account {in_words(below[0])}"))
+            violations.append(
+                _witness(call, f"found {total} in all accounts together, not {expected}")
+            )
+        elif overdrawn:
+            balance = in_words(balances[overdrawn[0]])
+            violations.append(
+                _witness(call, f"found {balance} in account {in_words(overdrawn[0])}")
+            )
     outcomes = [call.outcome.value for call in history.calls]
     names = [call.name for call in history.calls]
     coverage = Coverage(
         len(reads),
-        {each: outcomes.count(each) for each in dict.fromkeys(outcomes)},
-        {each: names.count(each) for each in dict.fromkeys(names)},
+        {outcome: outcomes.count(outcome) for outcome in dict.fromkeys(outcomes)},
+        {name: names.count(name) for name in dict.fromkeys(names)},
         notes=[*history.notes],
     )
     finding = TransactionFinding("transactions", "Transactions", Verdict.VALID, "", coverage)
     finding.summary = f"{plural(len(reads), 'read')} found {expected} in all accounts together"
-    if wrong:
+    if violations:
         finding.summary = (
-            f"not snapshot isolation: {wrong[0].words.rstrip('.')}; {len(wrong):,} of "
+            f"not snapshot isolation: {violations[0].words.rstrip('.')}; {len(violations):,} of "
             f"{plural(len(reads), 'read')} went wrong"
         )
         broken = Level.SNAPSHOT_ISOLATION
@@ -79,7 +85,7 @@ def judge_transfers(
             for level in LEVELS
         }
         finding.verdict = finding.levels[(promised or Level.STRICT_SERIALIZABLE).option]
-        finding.witnesses, finding.violations = wrong[:WITNESSES_MAX], len(wrong)
+        finding.witnesses, finding.violations = violations[:WITNESSES_MAX], len(violations)
     conclude_file(finding, ())
     return finding
 

@@ -1,12 +1,12 @@
-"""Finds an order of versions that nobody saw, or shows that none is possible.
+"""Constraint solver that finds an unobserved version order, or proves that none exists.
 
-Of two writers of a key one came first. Each way has consequences: who read the first one's version
-did so before the second one wrote. If a way contradicts what is known, the other one is known too,
-and so on until nothing is new. What is left is tried, since the question is NP-complete in general
-(Biswas and Enea, OOPSLA 2019). This is how PolySI decides it (Huang et al., VLDB 2023).
+Of two writers of a key, one comes first, and the readers of its version precede the second writer.
+If one order of a pair contradicts the known edges, the other is forced; this is repeated to a fixed
+point. The remaining pairs are decided by backtracking, since the problem is NP-complete in general
+(Biswas and Enea, OOPSLA 2019). PolySI works the same way (Huang et al., VLDB 2023).
 
-What can be reached from a node is a number with a bit for each other node, so that thousands of
-nodes are joined at once.
+The set of nodes reachable from a node is an integer bitset, so one union handles thousands of
+nodes.
 """
 
 from collections.abc import Iterable, Sequence
@@ -16,7 +16,7 @@ from typing import NamedTuple
 
 from replication.analysis.transactions.graph import Kind
 
-_TRIES_MAX = 20_000  # for each node: what a try takes grows with them
+_TRIES_MAX = 20_000  # divided by the number of nodes, since a try costs more with more nodes
 
 
 class Pair(NamedTuple):
@@ -31,7 +31,7 @@ class Pair(NamedTuple):
 
 
 class Passed(NamedTuple):
-    """A node on a cycle, and whether it was reached by a missed write."""
+    """A node on a cycle, and whether it was reached by an anti-dependency."""
 
     node: int
     missed: bool
@@ -39,20 +39,21 @@ class Passed(NamedTuple):
 
 @dataclass(slots=True)
 class Question:
-    """Nodes are numbers from 0 in the order in which they began."""
+    """Solver input. Nodes are numbered from 0 in order of their start times."""
 
     size: int
     edges: Iterable[tuple[int, int, int]]  # source, target, kind
-    # By key and writer, where the order is not known. Writers stand as they probably came.
+    # The readers of each unordered version, by key and writer. Writers are in their likely order.
     readers: dict[int, dict[int, list[int]]]
-    first: dict[int, list[int]] = field(default_factory=dict)  # by key: who read before any writer
-    snapshots: bool = False  # whether cycles with two missed writes in a row are fine
-    following: Sequence[int] = ()  # by node: the first to begin after its end, if time counts
+    # By key: the readers of its initial value.
+    first: dict[int, list[int]] = field(default_factory=dict)
+    snapshots: bool = False  # whether cycles with two consecutive anti-dependencies are allowed
+    following: Sequence[int] = ()  # for real time, by node: the first to start after its end
 
 
 @dataclass(slots=True)
 class Answer:
-    """A full order unless there is none; then what had to be so, and a cycle of that."""
+    """Solver output: a complete order, or else the forced pairs and a cycle among them."""
 
     order: list[Pair] | None = None
     known: list[Pair] = field(default_factory=list)
@@ -63,32 +64,32 @@ class Answer:
 class _ImpossibleError(Exception):
     def __init__(self, after: list[int], pair: Pair | None = None) -> None:
         self.after = after
-        self.pair = pair  # of which neither way is possible; None: there is a cycle without any
+        self.pair = pair  # impossible in both orders; None: the known edges have a cycle
 
 
 def answer(question: Question) -> Answer:
-    """Return an order of all writers of each key, or why there is none."""
+    """Return an order of all writers of each key, or the reason why there is none."""
     return _Choices(question).answer()
 
 
 class _Choices:
-    """Under snapshots each node has two bits: as such, and as reached by a missed write."""
+    """Solver state. With snapshots a node has two bits: plain, and reached by anti-dependency."""
 
     def __init__(self, question: Question) -> None:
         self._copies = 2 if question.snapshots else 1
         self._readers = question.readers
-        self._tries = _TRIES_MAX // (question.size + 1)  # that are left
+        self._tries = _TRIES_MAX // (question.size + 1)  # remaining
         self._after = [0] * (question.size * self._copies)
         for source, target, kind in question.edges:
             self._add(self._after, source, target, Kind(kind))
         for key, readers in question.first.items():
             for reader in readers:
                 self._put_first(reader, question.readers.get(key, {}))
-        everybody = (1 << question.size) - 1
+        all_nodes = (1 << question.size) - 1
         for node, first in enumerate(question.following):
-            self._after[node] |= everybody >> first << first
-        # By key and writer: what must not come after a later writer, and what not after one that
-        # is reached by a missed write.
+            self._after[node] |= all_nodes >> first << first
+        # By key and writer: the nodes that must not be reachable from a later writer (strict), and
+        # those that must not be reachable from its anti-dependency copy (loose).
         self._before: dict[tuple[int, int], tuple[int, int]] = {}
         for key, writers in question.readers.items():
             for writer, readers in writers.items():
@@ -111,43 +112,43 @@ class _Choices:
         ]
         known: list[Pair] = []
         try:
-            after, left = self._settle(self._after, pairs, known)
+            after, undecided = self._settle(self._after, pairs, known)
         except _ImpossibleError as found:
             return self._contradiction(found, known)
-        order = self._complete(after, left)
+        order = self._complete(after, undecided)
         if order is None:
             return Answer(decided=self._tries > 0)
         return Answer([*known, *order])
 
     def _contradiction(self, found: _ImpossibleError, known: list[Pair]) -> Answer:
-        """Return the shortest cycle; if a pair is impossible, the one of its easier way."""
+        """Return the shortest cycle; for an impossible pair, the shorter one of its two orders."""
         if found.pair is None:
-            ways = [_way(found.after, node, 1 << node)[1:] for node in range(len(found.after))]
-            cycle = min(filter(None, ways), key=len)
+            paths = [_way(found.after, node, 1 << node)[1:] for node in range(len(found.after))]
+            cycle = min(filter(None, paths), key=len)
         else:
             pairs = found.pair, found.pair.turned()
             cycle, pair = min(
-                ((self._way_back(found.after, each), each) for each in pairs), key=_size
+                ((self._way_back(found.after, option), option) for option in pairs), key=_size
             )
             known.append(pair)
         nodes = [Passed(bit // self._copies, bit % self._copies == 1) for bit in cycle]
         return Answer(None, known, nodes)
 
     def _way_back(self, after: list[int], pair: Pair) -> list[int]:
-        """Return how the second of a pair leads to the first, or to who read its version."""
+        """Return a shortest path from the pair's second writer to the first or to its readers."""
         strict, loose = self._before[pair.key, pair.first]
         at, others = pair.second * self._copies, ~self._both(pair.second)
-        ways = [_way(after, at, strict & others)]
+        paths = [_way(after, at, strict & others)]
         if self._copies == 2:
-            ways.append(_way(after, at + 1, loose & others))
-        return min(filter(None, ways), key=len)
+            paths.append(_way(after, at + 1, loose & others))
+        return min(filter(None, paths), key=len)
 
     def _complete(self, after: list[int], left: list[Pair]) -> list[Pair] | None:
-        """Return an order of the pairs that are left, None if there is none or time is up."""
-        tried = after.copy()
+        """Order the remaining pairs by backtracking; None if impossible or out of tries."""
+        trial = after.copy()
         for pair in left:
-            self._put(tried, pair)
-        cycle = _reach(tried)[1]
+            self._put(trial, pair)
+        cycle = _reach(trial)[1]
         if not cycle:
             return left
         culprit = self._on(cycle, after, left)
@@ -155,12 +156,12 @@ class _Choices:
             self._tries -= 1
             if self._tries <= 0:
                 return None
-            tried = after.copy()
-            self._put(tried, pair)
+            trial = after.copy()
+            self._put(trial, pair)
             known = [pair]
-            others = [each for each in left if each is not culprit]
+            others = [other for other in left if other is not culprit]
             try:
-                settled = self._settle(tried, others, known)
+                settled = self._settle(trial, others, known)
             except _ImpossibleError:
                 continue
             order = self._complete(*settled)
@@ -169,7 +170,7 @@ class _Choices:
         return None
 
     def _put_first(self, reader: int, writers: dict[int, list[int]]) -> None:
-        """Put who read a key before anybody wrote it before all that did."""
+        """Order a reader of a key's initial value before all other writers of the key."""
         bit = 2 if self._copies == 2 and reader not in writers else 1
         all_but_own = sum(bit << writer * self._copies for writer in writers if writer != reader)
         self._after[reader * self._copies] |= all_but_own
@@ -177,7 +178,7 @@ class _Choices:
             self._after[2 * reader + 1] |= all_but_own
 
     def _on(self, cycle: list[int], after: list[int], pairs: list[Pair]) -> Pair:
-        """Return one of the pairs that made a cycle, of which ``after`` has only a part."""
+        """Return one of the pairs that added an edge of ``cycle`` that ``after`` lacks."""
         before = {
             node // self._copies: last // self._copies
             for last, node in zip(cycle, cycle[1:] + cycle[:1], strict=True)
@@ -193,27 +194,27 @@ class _Choices:
     def _settle(
         self, after: list[int], pairs: list[Pair], known: list[Pair]
     ) -> tuple[list[int], list[Pair]]:
-        """Decide all pairs of which one way is impossible. Raise _ImpossibleError if both are."""
+        """Decide each pair with only one possible order; raise _ImpossibleError if it has none."""
         after = after.copy()
         while True:
             reach, cycle = _reach(after)
             if cycle:
                 raise _ImpossibleError(after)
-            left: list[Pair] = []
+            undecided: list[Pair] = []
             for pair in pairs:
-                turned = pair.turned()
+                swapped = pair.turned()
                 if self._contradicts(reach, pair):
-                    if self._contradicts(reach, turned):
+                    if self._contradicts(reach, swapped):
                         raise _ImpossibleError(after, pair)
-                    pair = turned
-                elif not self._contradicts(reach, turned):
-                    left.append(pair)
+                    pair = swapped
+                elif not self._contradicts(reach, swapped):
+                    undecided.append(pair)
                     continue
                 known.append(pair)
                 self._put(after, pair)
-            if len(left) == len(pairs):
-                return after, left
-            pairs = left
+            if len(undecided) == len(pairs):
+                return after, undecided
+            pairs = undecided
 
     def _contradicts(self, reach: list[int], pair: Pair) -> bool:
         strict, loose = self._before[pair.key, pair.first]
@@ -243,53 +244,53 @@ class _Choices:
 
 
 def _reach(after: list[int]) -> tuple[list[int], list[int]]:
-    """Return what each node leads to, or else a cycle."""
+    """Return the bitset of nodes reachable from each node, and a cycle if there is one."""
     reach = [0] * len(after)
-    new, path = (1 << len(after)) - 1, 0
-    while new:
-        stack = [_lowest(new)]
+    unvisited, path = (1 << len(after)) - 1, 0
+    while unvisited:
+        stack = [_lowest(unvisited)]
         while stack:
             node = stack[-1]
             bit = 1 << node
-            new &= ~bit
+            unvisited &= ~bit
             path |= bit
             if after[node] & path:
-                back = next(at for at, each in enumerate(stack) if after[node] >> each & 1)
+                back = next(at for at, ancestor in enumerate(stack) if after[node] >> ancestor & 1)
                 return reach, stack[back:]
-            ahead = after[node] & new
+            ahead = after[node] & unvisited
             if ahead:
                 stack.append(_lowest(ahead))
                 continue
-            found = rest = after[node]
+            reachable = rest = after[node]
             while rest:
                 nearest = _lowest(rest)
-                found |= reach[nearest]
-                rest &= ~(reach[nearest] | 1 << nearest)  # what that leads to is in already
-            reach[node] = found
+                reachable |= reach[nearest]
+                rest &= ~(reach[nearest] | 1 << nearest)  # its descendants are already included
+            reach[node] = reachable
             path &= ~bit
             stack.pop()
     return reach, []
 
 
 def _way(after: list[int], start: int, goals: int) -> list[int]:
-    """Return the nodes of a shortest way from ``start`` to one of ``goals``, empty if none."""
-    came: dict[int, int] = {}
+    """Return a shortest path from ``start`` to a node in ``goals``, or an empty list."""
+    parents: dict[int, int] = {}
     layer, seen = [start], 0
     while layer:
-        following = []
+        next_layer = []
         for node in layer:
             new = after[node] & ~seen
             seen |= new
             while new:
-                came[_lowest(new)] = node
-                following.append(_lowest(new))
+                parents[_lowest(new)] = node
+                next_layer.append(_lowest(new))
                 new &= new - 1
         if seen & goals:
-            found = [_lowest(seen & goals)]
-            while len(found) == 1 or found[-1] != start:
-                found.append(came[found[-1]])
-            return found[::-1]
-        layer = following
+            path = [_lowest(seen & goals)]
+            while len(path) == 1 or path[-1] != start:
+                path.append(parents[path[-1]])
+            return path[::-1]
+        layer = next_layer
     return []
 
 

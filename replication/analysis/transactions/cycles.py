@@ -1,4 +1,4 @@
-"""The shortest cycle: the two to four transactions that show what went wrong."""
+"""Finds the shortest dependency cycle, typically two to four transactions, as a witness."""
 
 from collections import deque
 from collections.abc import Iterable
@@ -8,13 +8,13 @@ import numpy as np
 
 from replication.analysis.transactions.graph import Graph, Kind, Places
 
-_STEPS_MAX = 500_000  # of a search: about half a second
-_LATE_MAX = 20  # edges from which a path is searched
+_STEPS_MAX = 500_000  # per search: about half a second
+_LATE_MAX = 20  # late edges for which a path is searched
 
 
 @dataclass(frozen=True, slots=True)
 class Step:
-    """One transaction comes before another. Without a kind: it had ended before that began."""
+    """An edge of a cycle. Kind None is real time: the source ended before the target began."""
 
     source: int
     target: int
@@ -23,7 +23,7 @@ class Step:
 
 
 class _Search:
-    """Shortest paths by breadth. Nodes that only save edges have no length."""
+    """Breadth-first search for shortest paths. Helper nodes do not add to the length."""
 
     def __init__(self, graph: Graph) -> None:
         self._transactions, self._copies = graph.transactions, graph.copies
@@ -34,64 +34,65 @@ class _Search:
 
     def after(self, node: int) -> list[list[int]]:
         """Return target, kind and key of each edge from a node."""
-        found: list[list[int]] = self._edges[self._first[node] : self._first[node + 1]].tolist()
-        return found
+        edges: list[list[int]] = self._edges[self._first[node] : self._first[node + 1]].tolist()
+        return edges
 
     def path(self, start: int, goals: Iterable[int], limit: int) -> list[Step] | None:
         """Return a shortest path of at most ``limit`` steps to a goal, which may be the start."""
         wanted = set(goals)
-        came: dict[int, tuple[int, int, int]] = {}
+        parents: dict[int, tuple[int, int, int]] = {}
         queue = deque([(start, 0)])
         while queue and self.steps < _STEPS_MAX:
             node, length = queue.popleft()
             for target, kind, key in self.after(node):
                 self.steps += 1
-                if target in came:
+                if target in parents:
                     continue
                 helper = target >= self._transactions
                 if helper:
-                    came[target] = node, kind, key
+                    parents[target] = node, kind, key
                     queue.appendleft((target, length))
                 elif length < limit:
-                    came[target] = node, kind, key
+                    parents[target] = node, kind, key
                     if target in wanted:
-                        return self._back(came, start, target)
+                        return self._back(parents, start, target)
                     queue.append((target, length + 1))
         return None
 
     def _back(self, came: dict[int, tuple[int, int, int]], start: int, goal: int) -> list[Step]:
-        found: list[Step] = []
+        steps: list[Step] = []
         node = target = goal
         while True:
             node, kind, key = came[node]
-            if node < self._transactions:  # a helper goes on as the edge to it
-                found.append(Step(node // self._copies, target // self._copies, Kind(kind), key))
+            if node < self._transactions:  # a path through helpers is one step, of its first kind
+                steps.append(Step(node // self._copies, target // self._copies, Kind(kind), key))
                 target = node
             if node == start:
-                return found[::-1]
+                return steps[::-1]
 
 
 def shortest_cycle(graph: Graph) -> list[Step]:
-    """Return a shortest cycle of a graph that has one; of several the first to begin."""
+    """Return a shortest cycle of a cyclic graph; on a tie, the one that starts earliest."""
     search = _Search(graph)
     best: list[Step] = []
     for start in np.unique(graph.source[graph.source < graph.transactions]).tolist():
-        found = search.path(start, (start,), len(best) - 1 if best else graph.size)
-        best = found or best
+        cycle = search.path(start, (start,), len(best) - 1 if best else graph.size)
+        best = cycle or best
         if len(best) == 2 or search.steps >= _STEPS_MAX:
             break
     return best
 
 
 def against_time(graph: Graph, found: Places) -> list[Step]:
-    """Return a shortest cycle with one step of real time; empty if there is none.
+    """Return a shortest cycle with one real-time edge, or an empty list if there is none.
 
-    One is always enough: from "a before b" and "c before d" follows "a before d" or "c before b".
+    One such edge is always enough: "a before b" and "c before d" imply "a before d" or "c before
+    b".
     """
     late = np.flatnonzero(found.late)
     direct = late[graph.begin[graph.source[late]] > graph.end[graph.target[late]]]
     if len(direct):
-        # A stale read is easier to see than a write in the wrong place.
+        # Prefer a stale read, which is easier to understand than a misordered write.
         edges = graph.only(direct)
         row = np.lexsort((edges.begin[edges.source], -edges.kind))[0]
         ends = int(edges.source[row]), int(edges.target[row])
@@ -112,5 +113,5 @@ def against_time(graph: Graph, found: Places) -> list[Step]:
 
 
 def _closed(path: list[Step]) -> list[Step]:
-    """Return the cycle that real time makes of ``path``: its end was over before its start."""
+    """Close ``path`` with a real-time edge: its last transaction ended before its first began."""
     return [*path, Step(path[-1].target, path[0].source, None)]

@@ -1,8 +1,9 @@
-"""Which transaction comes before which, as columns, and whether that can be one order.
+"""The dependency graph of transactions, stored as columns, and its cycle and real-time checks.
 
-Real time needs no edges. Give each transaction the latest beginning among all that come before it:
-its place. If that is after its end, something comes before it that began later. So one pass over
-the edges shows whether an order in keeping with time exists, and the places are that order.
+Real-time order needs no edges. The *place* of a transaction is the latest start time among itself
+and all its predecessors: its earliest possible serialization point. If that is after its end, a
+predecessor started after it ended; the edge that shows this is called *late*. So one pass over the
+edges decides whether an order consistent with real time exists, and the places give that order.
 """
 
 from dataclasses import dataclass, replace
@@ -18,18 +19,18 @@ _ROUNDS_MAX = 100  # then a walk over all nodes is cheaper
 
 
 class Kind(IntEnum):
-    """Why the source of an edge comes before its target."""
+    """The type of dependency that orders the source of an edge before its target."""
 
-    WW = 0  # the target replaced what the source wrote
-    WR = 1  # the target read what the source wrote
-    RW = 2  # the source read what the target replaced
-    OVER = 3  # the same, and the source wrote that key itself
-    ON = 4  # from a node that only saves edges: as the edge to it
+    WW = 0  # write dependency: the target overwrote the source's write
+    WR = 1  # read dependency: the target read the source's write
+    RW = 2  # anti-dependency: the target overwrote the version that the source read
+    OVER = 3  # an anti-dependency whose source also wrote that key
+    ON = 4  # out of a helper node: continues the edge into that node
 
 
 @dataclass(slots=True)
 class Graph:
-    """Edges as columns. Nodes are numbers; those from ``transactions`` on only save edges."""
+    """Edges as columns. Nodes from ``transactions`` on are helpers that reduce the edge count."""
 
     source: Ints
     target: Ints
@@ -38,10 +39,10 @@ class Graph:
     begin: Ints  # by node
     end: Ints
     transactions: int
-    copies: int = 1  # of each node, side by side
+    copies: int = 1  # of each node, numbered consecutively; see ``without_two_rw``
 
     def only(self, rows: Any) -> "Graph":
-        """Return the graph with these edges alone."""
+        """Return the graph with only the edges that ``rows`` selects."""
         return replace(
             self,
             source=self.source[rows],
@@ -56,7 +57,7 @@ class Graph:
 
 
 def joined(graph: Graph, source: Ints, target: Ints, kind: Kind, key: Ints) -> Graph:
-    """Return the graph with further edges."""
+    """Return the graph with additional edges."""
     return replace(
         graph,
         source=np.concatenate([graph.source, source]),
@@ -68,14 +69,14 @@ def joined(graph: Graph, source: Ints, target: Ints, kind: Kind, key: Ints) -> G
 
 @dataclass(slots=True)
 class Places:
-    """The place of each node in time, and the edges that contradict it."""
+    """The earliest serialization point of each node, and the edges that violate real time."""
 
     place: Ints
-    late: Mask  # by edge: its source cannot have come before its target ended
+    late: Mask  # by edge: the place of its source is after the end of its target
 
 
 def places(graph: Graph) -> Places:
-    """Return where each node can be at the earliest."""
+    """Return the earliest serialization point of each node, and the late edges."""
     source, target, end = graph.source, graph.target, graph.end
     place = graph.begin.copy()
     late = np.zeros(len(source), dtype=np.bool_)
@@ -86,19 +87,19 @@ def places(graph: Graph) -> Places:
         rounds += 1
         if rounds > _ROUNDS_MAX:
             return _places_one_by_one(graph)
-        at, on = place[source[rows]], target[rows]
-        over = at > end[on]
-        late[rows[over]] = True
-        push = ~over & (at > place[on])
-        np.maximum.at(place, on[push], at[push])
+        at, heads = place[source[rows]], target[rows]
+        too_late = at > end[heads]
+        late[rows[too_late]] = True
+        push = ~too_late & (at > place[heads])
+        np.maximum.at(place, heads[push], at[push])
         moved[:] = False
-        moved[on[push]] = True
+        moved[heads[push]] = True
         rows = np.flatnonzero(moved[source])
     return Places(place, late)
 
 
 def _places_one_by_one(graph: Graph) -> Places:
-    """The same for long chains: a node gets the place of the last to begin that reaches it."""
+    """Compute ``places`` by graph traversal, for long chains. Later starts propagate first."""
     order = np.argsort(graph.source, kind="stable")
     heads, first = _following(graph.size, graph.source, graph.target, order)
     place, end = graph.begin.tolist(), graph.end.tolist()
@@ -118,29 +119,29 @@ def _places_one_by_one(graph: Graph) -> Places:
                 elif not settled[head]:
                     settled[head], place[head] = True, at
                     stack.append(head)
-    found = Places(np.array(place, dtype=np.int64), np.zeros(len(order), dtype=np.bool_))
-    found.late[order[late]] = True
-    return found
+    result = Places(np.array(place, dtype=np.int64), np.zeros(len(order), dtype=np.bool_))
+    result.late[order[late]] = True
+    return result
 
 
 def _following(size: int, source: Ints, target: Ints, order: Ints) -> tuple[list[int], list[int]]:
-    """Return the targets in the ``order`` of sources, and where those of each node begin."""
+    """Return the targets sorted by source (``order``), and each node's offset into them."""
     first = np.searchsorted(source[order], np.arange(size + 1))
     return target[order].tolist(), first.tolist()
 
 
 def strict_order(graph: Graph, found: Places) -> Ints | None:
-    """Return all nodes in an order that keeps every edge and real time, None if there is none."""
+    """Return the nodes in an order that respects every edge and real time, or None."""
     if found.late.any():
         return None
-    # A place never falls along an edge, so a cycle has the same place all around.
-    level = np.flatnonzero(found.place[graph.source] == found.place[graph.target])
-    rank, cyclic = _ranks(graph.size, graph.source[level], graph.target[level])
+    # Places never decrease along an edge, so all nodes of a cycle have the same place.
+    tied = np.flatnonzero(found.place[graph.source] == found.place[graph.target])
+    rank, cyclic = _ranks(graph.size, graph.source[tied], graph.target[tied])
     return None if cyclic else np.lexsort((rank, found.place))
 
 
 def _ranks(size: int, source: Ints, target: Ints) -> tuple[Ints, bool]:
-    """Return a number for each node that rises along every edge, and whether there are cycles."""
+    """Return a topological rank for each node, and whether the graph has a cycle."""
     rank = np.zeros(size, dtype=np.int64)
     for round_number in range(_ROUNDS_MAX):
         waits = np.zeros(size, dtype=np.bool_)
@@ -159,9 +160,9 @@ def _ranks(size: int, source: Ints, target: Ints) -> tuple[Ints, bool]:
 
 
 def spanned(graph: Graph, found: Places, apart_max: int | None = None) -> Mask:
-    """Return the nodes that lie in time between the ends of a late edge.
+    """Return a mask of the nodes whose place is between those of the two ends of a late edge.
 
-    Edges over more than ``apart_max`` nodes are left out.
+    Edges that span more than ``apart_max`` nodes are ignored.
     """
     place = found.place
     low, high = place[graph.target[found.late]], place[graph.source[found.late]]
@@ -178,40 +179,40 @@ def spanned(graph: Graph, found: Places, apart_max: int | None = None) -> Mask:
 
 
 def in_cycles(graph: Graph, found: Places) -> Graph:
-    """Return the edges that lie on a cycle, whatever the time."""
+    """Return the edges that lie on a dependency cycle, ignoring real time."""
     place, source, target = found.place, graph.source, graph.target
-    # A cycle falls in place only along late edges, so these span it. Or it is all at one place.
+    # Places decrease only along late edges, so a cycle is spanned by those or has a single place.
     inside = spanned(graph, found)
     rows = np.flatnonzero((inside[source] & inside[target]) | (place[source] == place[target]))
     return strong(graph.only(rows))
 
 
 def strong(graph: Graph) -> Graph:
-    """Return the edges inside strong components: each lies on a cycle."""
+    """Return the edges inside strongly connected components; each lies on a cycle."""
     rows = np.arange(len(graph.source))
     source, target = graph.source, graph.target
     for _ in range(_ROUNDS_MAX):
-        comes, goes = np.zeros((2, graph.size), dtype=np.bool_)
-        comes[target[rows]] = goes[source[rows]] = True
-        left = comes[source[rows]] & goes[target[rows]]
+        has_in, has_out = np.zeros((2, graph.size), dtype=np.bool_)
+        has_in[target[rows]] = has_out[source[rows]] = True
+        left = has_in[source[rows]] & has_out[target[rows]]
         if left.all():
             break
         rows = rows[left]
     if len(rows):
-        nodes, small = np.unique((source[rows], target[rows]), return_inverse=True)
-        ends = small.reshape(2, -1)
+        nodes, renumbered = np.unique((source[rows], target[rows]), return_inverse=True)
+        ends = renumbered.reshape(2, -1)
         labels = components(len(nodes), ends[0], ends[1])
         rows = rows[labels[ends[0]] == labels[ends[1]]]
     return graph.only(rows)
 
 
 def components(size: int, source: Ints, target: Ints) -> Ints:
-    """Return the strong component of each node (Tarjan 1972). Numbers fall along edges."""
+    """Label the strongly connected components (Tarjan 1972). Labels decrease along edges."""
     heads, first = _following(size, source, target, np.argsort(source, kind="stable"))
-    following = first[:-1].copy()
+    next_edge = first[:-1].copy()
     index, low, label = [0] * size, [0] * size, [-1] * size
     stack: list[int] = []
-    visited = found = 0
+    visited = next_label = 0
     for root in range(size):
         if index[root]:
             continue
@@ -222,9 +223,9 @@ def components(size: int, source: Ints, target: Ints) -> Ints:
                 visited += 1
                 index[node] = low[node] = visited
                 stack.append(node)
-            at = following[node]
+            at = next_edge[node]
             if at < first[node + 1]:
-                following[node] = at + 1
+                next_edge[node] = at + 1
                 head = heads[at]
                 if not index[head]:
                     path.append(head)
@@ -236,29 +237,29 @@ def components(size: int, source: Ints, target: Ints) -> Ints:
                 low[path[-1]] = min(low[path[-1]], low[node])
             if low[node] == index[node]:
                 while label[node] < 0:
-                    label[stack.pop()] = found
-                found += 1
+                    label[stack.pop()] = next_label
+                next_label += 1
     return np.array(label, dtype=np.int64)
 
 
 def without_two_rw(graph: Graph) -> Graph:
-    """Return a graph whose cycles are those without two ``RW`` in a row.
+    """Return a graph whose cycles are those without two consecutive ``RW`` edges.
 
-    Each node is there twice: 2n, and 2n + 1 for "reached by RW", from which no ``RW`` leaves.
-    Snapshot isolation forbids exactly these cycles (Cerone and Gotsman 2016, theorem 10). Of two
-    that wrote the same key one had ended before the other began, so ``OVER`` counts as ``WW``.
+    Node n has two copies: 2n, and 2n + 1 for "reached by RW", which has no outgoing ``RW``.
+    Snapshot isolation forbids exactly these cycles (Cerone and Gotsman 2016, theorem 10). Under it,
+    two writers of the same key are never concurrent, so ``OVER`` counts as ``WW``.
     """
     rows = np.arange(len(graph.source))
     reads, on = graph.kind == Kind.RW, graph.kind == Kind.ON
     parts = [
-        (rows, 0, reads.astype(np.int64)),  # from the first copy every edge leaves
+        (rows, 0, reads.astype(np.int64)),  # the first copy has every outgoing edge
         (rows[on], 1, 1),
         (rows[~on & ~reads], 1, 0),
     ]
     return replace(
         graph.only(np.concatenate([part for part, _, _ in parts])),
-        source=np.concatenate([2 * graph.source[part] + one for part, one, _ in parts]),
-        target=np.concatenate([2 * graph.target[part] + other for part, _, other in parts]),
+        source=np.concatenate([2 * graph.source[part] + copy for part, copy, _ in parts]),
+        target=np.concatenate([2 * graph.target[part] + copy for part, _, copy in parts]),
         begin=np.repeat(graph.begin, 2),
         end=np.repeat(graph.end, 2),
         transactions=2 * graph.transactions,

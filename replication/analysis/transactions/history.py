@@ -1,4 +1,4 @@
-"""Transactions as a tool recorded them, and what follows from their reads and writes."""
+"""Data types for recorded transactions and for the anomalies found in them."""
 
 from collections.abc import Hashable, Sequence
 from dataclasses import dataclass, field
@@ -22,11 +22,11 @@ class Transaction:
     process: str | None
     actions: Sequence[Action]
     begin: int
-    end: int = NEVER  # of one with an unknown outcome, which may take effect at any time after
+    end: int = NEVER  # NEVER if the outcome is unknown: it may take effect at any later time
     outcome: Outcome = Outcome.UNKNOWN
-    line: int = 0  # 0: somebody must have run it, though the file does not have it
+    line: int = 0  # 0: inferred from reads, and not in the file
     end_line: int | None = None
-    who: str = ""  # how to tell of it, if not by its lines
+    who: str = ""  # label for reports, instead of its line numbers
 
 
 @dataclass(slots=True)
@@ -39,40 +39,41 @@ class Transactions:
 
 @dataclass(slots=True)
 class Anomaly:
-    """Something that a few transactions show by themselves, without a cycle."""
+    """A violation that a few transactions show directly, without a dependency cycle."""
 
-    name: str  # a key of ``words.ANOMALIES``
-    holds: Level  # the highest that can still hold
-    transactions: tuple[int, ...]  # their numbers; the first is the one that shows it
+    name: str  # a key of ``words._ANOMALIES``
+    holds: Level  # the strongest level that can still hold
+    transactions: tuple[int, ...]  # their numbers; the first one observed the anomaly
     key: Hashable
     value: Any = None
 
 
 @dataclass(slots=True)
 class Cycle:
-    """Transactions that each come before the next one."""
+    """A dependency cycle: each transaction must precede the next."""
 
     steps: list[Step]
-    derived: bool = False  # whether the order of some writes follows from the level itself
+    derived: bool = False  # whether some write order was inferred from the level being checked
 
     @property
     def is_stale_read(self) -> bool:
-        """Whether it is one read of what had been replaced before."""
+        """Whether the cycle is one read of a version that was overwritten before it began."""
         kinds = {step.kind for step in self.steps}
         return len(self.steps) == 2 and kinds in ({Kind.RW, None}, {Kind.OVER, None})
 
 
 @dataclass(slots=True)
 class Judgement:
-    """What breaks the levels of a history."""
+    """The isolation violations of a history."""
 
-    keys: list[Hashable]  # by the numbers in steps
-    broken: dict[Level, Anomaly | Cycle] = field(default_factory=dict)  # by the highest it leaves
+    keys: list[Hashable]  # indexed by ``Step.key``
+    # Each violation, keyed by the strongest level that it still allows.
+    broken: dict[Level, Anomaly | Cycle] = field(default_factory=dict)
     anomalies: list[Anomaly] = field(default_factory=list)  # all of them
-    held: Level = Level.STRICT_SERIALIZABLE  # what was shown to hold, but for what is broken
-    order: list[int] | None = None  # of the transactions, if all of them fit one
+    held: Level = Level.STRICT_SERIALIZABLE  # established, unless ``broken`` lowers it
+    order: list[int] | None = None  # a strict serial order, if there is one
     notes: list[str] = field(default_factory=list)
-    repeated: str = ""  # why no read tells what it saw: a value was written twice
+    repeated: str = ""  # describes a value written twice, which makes reads ambiguous
 
     @property
     def strongest(self) -> Level:

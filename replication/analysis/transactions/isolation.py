@@ -1,4 +1,4 @@
-"""The isolation levels by name, and what is found of them."""
+"""The isolation levels, and the finding that reports on them."""
 
 from dataclasses import dataclass, field
 from enum import IntEnum
@@ -7,7 +7,7 @@ from replication.analysis.findings import Finding, Verdict
 
 
 class Level(IntEnum):
-    """What transactions are spared, the least first. Each level includes those before it."""
+    """Isolation levels, weakest first. Each level implies those before it."""
 
     NONE = 0
     READ_UNCOMMITTED = 1
@@ -37,4 +37,4 @@ LEVELS = tuple(level for level in Level if level is not Level.NONE)
 @dataclass(slots=True)
 class TransactionFinding(Finding):
     levels: dict[str, Verdict] = field(default_factory=dict)  # by option, the weakest first
-    order: list[int] = field(default_factory=list)  # that all fit: the lines in which they began
+    order: list[int] = field(default_factory=list)  # a valid serial order, as invocation lines

@@ -1,16 +1,16 @@
-"""The six isolation levels, each with what breaks it.
+"""Checks a transaction history against six isolation levels.
 
-| level | broken by |
+| level | violated by |
 |---|---|
-| read uncommitted | a cycle of writes alone; a value that nobody wrote |
-| read committed | a cycle of writes and reads of them; a read of what failed, or changed again |
-| read atomic | a transaction of which one write was seen, and not another |
-| snapshot isolation | any cycle without two missed writes in a row |
+| read uncommitted | a cycle of write dependencies; a read of a value that was never written |
+| read committed | a cycle of write and read dependencies; an aborted or intermediate read |
+| read atomic | a fractured read: one write of a transaction was observed, but not another |
+| snapshot isolation | any cycle without two consecutive anti-dependencies |
 | serializable | any cycle |
-| strict serializable | any cycle in which real time is a step |
+| strict serializable | any cycle, including those with real-time edges |
 
-The first two are PL-1 and PL-2 of Adya, Liskov and O'Neil (ICDE 2000), read atomic is of Bailis et
-al. (RAMP, SIGMOD 2014), snapshot isolation as in Cerone and Gotsman (PODC 2016), theorem 10.
+The first two are PL-1 and PL-2 of Adya, Liskov and O'Neil (ICDE 2000). Read atomic follows Bailis
+et al. (RAMP, SIGMOD 2014), and snapshot isolation Cerone and Gotsman (PODC 2016), theorem 10.
 """
 
 from collections import Counter
@@ -43,35 +43,35 @@ def judge_transactions(
     promised: Level | None = None,
     initial: Mapping[Hashable, Any] | None = None,
 ) -> TransactionFinding:
-    """Return which levels a history of transactions keeps, and whether ``promised`` is one.
+    """Return a verdict for each isolation level; the overall verdict is that of ``promised``.
 
-    It is strict serializable if nothing was said. ``initial`` is what keys held at first.
+    ``promised`` defaults to strict serializability. ``initial`` maps keys to their initial values.
     """
     lists = _of_lists(history)
     if lists:
         _refuse_others(history)
     judge = judge_lists if lists else judge_registers
-    told = history if initial else _with_writers(history, lists)
-    judged = judge(told, initial or {})
+    completed = history if initial else _with_writers(history, lists)
+    result = judge(completed, initial or {})
     coverage = Coverage(
         len(history.all),
-        dict(Counter(each.outcome.value for each in history.all)),
+        dict(Counter(txn.outcome.value for txn in history.all)),
         {"transactions": len(history.all)},
-        len(judged.keys),
-        notes=[*told.notes, *judged.notes],
+        len(result.keys),
+        notes=[*completed.notes, *result.notes],
     )
     finding = TransactionFinding("transactions", "Transactions", Verdict.UNKNOWN, "", coverage)
-    if judged.repeated:
-        finding.summary = f"{judged.repeated}, so a read does not tell whose it is"
+    if result.repeated:
+        finding.summary = f"{result.repeated}, so a read does not tell whose it is"
         finding.counts["repeated"] = 1
     else:
-        finding.levels = {level.option: judged.verdict(level) for level in LEVELS}
-        finding.verdict = judged.verdict(promised or Level.STRICT_SERIALIZABLE)
-        _tell(finding, judged, told)
-    shown = any(
-        _is_known_read(name, value) for one in history.all for name, _, value in one.actions
+        finding.levels = {level.option: result.verdict(level) for level in LEVELS}
+        finding.verdict = result.verdict(promised or Level.STRICT_SERIALIZABLE)
+        _tell(finding, result, completed)
+    has_reads = any(
+        _is_known_read(name, value) for txn in history.all for name, _, value in txn.actions
     )
-    conclude_file(finding, () if shown else ["no read was answered"])
+    conclude_file(finding, () if has_reads else ["no read was answered"])
     return finding
 
 
@@ -80,42 +80,42 @@ def _is_known_read(name: str, value: Any) -> bool:
 
 
 def _refuse_others(history: Transactions) -> None:
-    """Raise ConfigError if a read of a list returned something else."""
-    for each in history.all:
-        for name, key, value in each.actions:
+    """Raise ConfigError if a read in a list-append history returned something other than a list."""
+    for txn in history.all:
+        for name, key, value in txn.actions:
             if name == READ and value.__class__ is not tuple and value not in (None, UNREAD):
-                found = f"{in_words(value)} from {in_words(key)}, expected a list"
-                raise ConfigError([f"line {each.end_line or each.line}: a read returned {found}"])
+                detail = f"{in_words(value)} from {in_words(key)}, expected a list"
+                raise ConfigError([f"line {txn.end_line or txn.line}: a read returned {detail}"])
 
 
 def _with_writers(history: Transactions, lists: bool) -> Transactions:
-    """Return the history, with a writer for each value that was read if the file has none."""
-    if any(name != READ for each in history.all for name, _, _ in each.actions):
+    """Return the history; if it is read-only, add a synthetic writer for each value read."""
+    if any(name != READ for txn in history.all for name, _, _ in txn.actions):
         return history
     write = APPEND if lists else WRITE
     values = {
         (key, value): None
-        for each in history.all
-        for _, key, seen in each.actions
+        for txn in history.all
+        for _, key, seen in txn.actions
         for value in (seen if isinstance(seen, tuple) else (seen,))
         if value not in (None, UNREAD)
     }
-    writers = [Transaction(None, [(write, *each)], 0) for each in values]
+    writers = [Transaction(None, [(write, *pair)], 0) for pair in values]
     note = "the file has no writes: each value counts as written by a transaction of its own"
     return Transactions([*history.all, *writers], [*history.notes, note])
 
 
 def _of_lists(history: Transactions) -> bool:
-    """Return whether transactions append to lists. Where nobody writes, the reads tell."""
-    names = {name for each in history.all for name, _, _ in each.actions}
+    """Return whether this is a list-append history. In a read-only one, the results decide."""
+    names = {name for txn in history.all for name, _, _ in txn.actions}
     if names & {APPEND, WRITE}:
         return APPEND in names
-    return any(isinstance(value, tuple) for each in history.all for _, _, value in each.actions)
+    return any(isinstance(value, tuple) for txn in history.all for _, _, value in txn.actions)
 
 
 def _tell(finding: TransactionFinding, judged: Judgement, history: Transactions) -> None:
     if judged.order is not None:
-        lines = [history.all[each].line for each in judged.order]
+        lines = [history.all[number].line for number in judged.order]
         finding.order = [line for line in lines if line]
         finding.summary = in_one_order(len(finding.order))
         return
@@ -124,20 +124,22 @@ def _tell(finding: TransactionFinding, judged: Judgement, history: Transactions)
         above = Level(strongest + 1).words
         finding.summary = f"{strongest.words}; whether {above} holds was not decided"
         return
-    why = [judged.broken[lowest]]
-    # One of each sort is enough.
-    sorts = {each.name: each for each in reversed(judged.anomalies)}
-    why += [each for each in sorted(sorts.values(), key=_holds) if each is not why[0]]
+    violations = [judged.broken[lowest]]
+    # One witness per type of anomaly is enough.
+    by_name = {anomaly.name: anomaly for anomaly in reversed(judged.anomalies)}
+    violations += [
+        anomaly for anomaly in sorted(by_name.values(), key=_holds) if anomaly is not violations[0]
+    ]
     late = judged.broken.get(Level.SERIALIZABLE)
     if lowest < Level.SERIALIZABLE and isinstance(late, Cycle) and late.is_stale_read:
-        why.append(late)  # time is a question of its own
+        violations.append(late)  # a real-time violation is reported separately
     teller = Teller(history, judged.keys)
-    told = [teller.tell(each) for each in why]
+    explanations = [teller.tell(violation) for violation in violations]
     above = Level(lowest + 1).words
-    held = f"{strongest.words}, not {above}" if strongest else f"not even {above}"
-    finding.summary = f"{held}: {told[0][0]}"
-    finding.witnesses = [witness for _, witness in told[:WITNESSES_MAX]]
-    finding.violations = max(len(judged.anomalies), len(told))
+    verdict = f"{strongest.words}, not {above}" if strongest else f"not even {above}"
+    finding.summary = f"{verdict}: {explanations[0][0]}"
+    finding.witnesses = [witness for _, witness in explanations[:WITNESSES_MAX]]
+    finding.violations = max(len(judged.anomalies), len(explanations))
 
 
 def _holds(anomaly: Anomaly) -> Level:

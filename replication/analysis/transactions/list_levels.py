@@ -1,4 +1,4 @@
-"""The isolation level of lists, whose reads show the order of all versions."""
+"""Isolation levels of list-append histories, whose reads reveal the version order."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Mapping, Sequence
@@ -35,70 +35,70 @@ from replication.analysis.transactions.versions import Versions
 from replication.analysis.transactions.words import there_before
 from replication.history import Outcome
 
-# Around appends that nobody saw, of which the order is looked for.
+# Size limits of the search for an order of unobserved appends.
 _NODES_MAX, _PAIRS_MAX = 5_000, 100_000
 
 
 def judge_lists(history: Transactions, initial: Mapping[Hashable, Any]) -> Judgement:
-    """Return what breaks each level. Where nothing does, there is an order: this is exact.
+    """Return the violation of each level, or a serial order if there is none. The check is exact.
 
-    ``initial`` has the elements that lists began with.
+    ``initial`` gives the initial elements of each list.
     """
     broken: dict[Level, Anomaly | Cycle] = {}
     facts = infer(_as_if_empty(history, initial, broken) if initial else history)
-    judged = Judgement(facts.keys, broken, repeated=facts.repeated)
+    result = Judgement(facts.keys, broken, repeated=facts.repeated)
     if facts.repeated:
-        return judged
-    judged.notes += there_before(facts.found)
-    begin = np.array([each.begin for each in history.all], dtype=np.int64)
-    end = np.array([each.end for each in history.all], dtype=np.int64)
+        return result
+    result.notes += there_before(facts.found)
+    begin = np.array([txn.begin for txn in history.all], dtype=np.int64)
+    end = np.array([txn.end for txn in history.all], dtype=np.int64)
     graph = facts.versions.graph(begin, end)
-    found = places(graph)
-    judged.anomalies = facts.anomalies
-    for each in judged.anomalies:
-        judged.broken.setdefault(each.holds, each)
-    order = None if judged.broken else strict_order(graph, found)
+    placement = places(graph)
+    result.anomalies = facts.anomalies
+    for anomaly in result.anomalies:
+        result.broken.setdefault(anomaly.holds, anomaly)
+    order = None if result.broken else strict_order(graph, placement)
     if order is not None:
-        judged.order = order[np.isin(order, np.flatnonzero(facts.took_effect))].tolist()
-        return judged
-    cyclic = in_cycles(graph, found)
+        result.order = order[np.isin(order, np.flatnonzero(facts.took_effect))].tolist()
+        return result
+    cyclic = in_cycles(graph, placement)
     if len(cyclic.source):
         lowest = _lowest(history, facts, cyclic)
         if lowest is None:
-            judged.held = Level.READ_ATOMIC
+            result.held = Level.READ_ATOMIC
             lowest = Level.SNAPSHOT_ISOLATION, Cycle(shortest_cycle(cyclic))
-        judged.broken.setdefault(*lowest)
-    late = against_time(graph, found)
+        result.broken.setdefault(*lowest)
+    late = against_time(graph, placement)
     if late:
-        judged.broken.setdefault(Level.SERIALIZABLE, Cycle(late))
-    return judged
+        result.broken.setdefault(Level.SERIALIZABLE, Cycle(late))
+    return result
 
 
 def _as_if_empty(
     history: Transactions, initial: Mapping[Hashable, Any], broken: dict[Level, Anomaly | Cycle]
 ) -> Transactions:
-    """Return a history without the elements from before; reads that miss them are ``broken``."""
-    found = []
-    for number, each in enumerate(history.all):
+    """Strip the initial elements from all reads; record a read that lacks them in ``broken``."""
+    transactions = []
+    for number, txn in enumerate(history.all):
         actions = []
-        for name, key, value in each.actions:
-            first = initial.get(key) or ()
-            if name == READ and value is not UNREAD and first:
-                if (value or ())[: len(first)] != first:
-                    why = Anomaly("lost beginning", Level.NONE, (number,), key, first)
-                    broken.setdefault(why.holds, why)
-                value = (value or ())[len(first) :]
+        for name, key, value in txn.actions:
+            prefix = initial.get(key) or ()
+            if name == READ and value is not UNREAD and prefix:
+                if (value or ())[: len(prefix)] != prefix:
+                    anomaly = Anomaly("lost beginning", Level.NONE, (number,), key, prefix)
+                    broken.setdefault(anomaly.holds, anomaly)
+                value = (value or ())[len(prefix) :]
             actions.append((name, key, value))
-        found.append(replace(each, actions=actions))
-    return Transactions(found, history.notes)
+        transactions.append(replace(txn, actions=actions))
+    return Transactions(transactions, history.notes)
 
 
 def _lowest(
     history: Transactions, facts: Facts, cyclic: Graph
 ) -> tuple[Level, Anomaly | Cycle] | None:
-    """Return the highest level that all cycles leave, and a short one that leaves no more.
+    """Return the strongest level that the cycles allow, and a short witness against the next.
 
-    None if it is not known whether snapshot isolation holds.
+    Returns None if snapshot isolation is undecided.
     """
     flow = strong(cyclic.only((cyclic.kind == Kind.WW) | (cyclic.kind == Kind.WR)))
     if len(flow.source):
@@ -106,12 +106,12 @@ def _lowest(
         if len(writes.source):
             return Level.NONE, Cycle(shortest_cycle(writes))
         return Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow))
-    twice = strong(without_two_rw(cyclic))
-    if len(twice.source):
-        half = _half_seen(facts, cyclic)
-        if half is not None:
-            return Level.READ_COMMITTED, half
-        return Level.READ_ATOMIC, Cycle(shortest_cycle(twice))
+    forbidden = strong(without_two_rw(cyclic))
+    if len(forbidden.source):
+        fractured = _half_seen(facts, cyclic)
+        if fractured is not None:
+            return Level.READ_COMMITTED, fractured
+        return Level.READ_ATOMIC, Cycle(shortest_cycle(forbidden))
     unseen = _unseen(facts.versions, cyclic)
     if unseen is None:
         return None
@@ -121,9 +121,9 @@ def _lowest(
 
 
 def _unseen(versions: Versions, cyclic: Graph) -> Cycle | None:
-    """Return a cycle if appends that nobody saw break snapshot isolation in whatever order.
+    """Return a cycle if every order of the unobserved appends violates snapshot isolation.
 
-    It is empty if some order keeps it, None if that was not decided.
+    The cycle is empty if some order satisfies it. Returns None if that is undecided.
     """
     nodes = np.unique((cyclic.source, cyclic.target))
     number = {node: at for at, node in enumerate(nodes.tolist())}
@@ -132,51 +132,55 @@ def _unseen(versions: Versions, cyclic: Graph) -> Cycle | None:
         for key, writers in versions.later.items()
     }
     groups = {key: writers for key, writers in groups.items() if len(writers) > 1}
-    # Mostly any order will do, such as that in which they began.
+    # Usually any order works, so try the order of invocation first.
     pairs = [(key, *pair) for key, writers in groups.items() for pair in pairwise(writers)]
     if not len(strong(without_two_rw(_with_order(cyclic, nodes, pairs))).source):
         return Cycle([])
-    if len(nodes) > _NODES_MAX or sum(len(each) ** 2 for each in groups.values()) > _PAIRS_MAX:
+    if (
+        len(nodes) > _NODES_MAX
+        or sum(len(writers) ** 2 for writers in groups.values()) > _PAIRS_MAX
+    ):
         return None
     ends = np.searchsorted(nodes, cyclic.source), np.searchsorted(nodes, cyclic.target)
     edges = zip(ends[0].tolist(), ends[1].tolist(), cyclic.kind.tolist(), strict=True)
-    found = answer(Question(len(nodes), edges, groups, snapshots=True))
-    if found.order is not None:
+    solution = answer(Question(len(nodes), edges, groups, snapshots=True))
+    if solution.order is not None:
         return Cycle([])
-    if not found.known:
+    if not solution.known:
         return None
-    known = _with_order(cyclic, nodes, found.known)
+    known = _with_order(cyclic, nodes, solution.known)
     return Cycle(shortest_cycle(strong(without_two_rw(known))), derived=True)
 
 
 def _with_order(graph: Graph, nodes: Ints, pairs: Sequence[tuple[int, int, int]]) -> Graph:
-    """Return the graph with writes in order: (key, first, second), as places in ``nodes``."""
+    """Return the graph with a ``WW`` edge per (key, first, second), which index ``nodes``."""
     key, first, second = np.array(pairs, dtype=np.int64).reshape(-1, 3).T
     return joined(graph, nodes[first], nodes[second], Kind.WW, key)
 
 
 def _acknowledged_writes(history: Transactions, versions: Versions, graph: Graph) -> Graph:
-    """Return the order of writes alone, without those that may have failed although seen."""
-    done = np.array([each.outcome is Outcome.OK for each in history.all])
-    of_key = np.repeat(np.arange(len(versions.count)), versions.count)[done[versions.writer]]
+    """Return the graph of write dependencies between acknowledged transactions only."""
+    committed = np.array([txn.outcome is Outcome.OK for txn in history.all])
+    of_key = np.repeat(np.arange(len(versions.count)), versions.count)[committed[versions.writer]]
     later = {
-        key: [each for each in writers if done[each]] for key, writers in versions.later.items()
+        key: [writer for writer in writers if committed[writer]]
+        for key, writers in versions.later.items()
     }
-    nobody = np.zeros(0, dtype=np.int64)
-    made = Versions(
+    no_reads = np.zeros(0, dtype=np.int64)
+    writes = Versions(
         np.bincount(of_key, minlength=len(versions.count)),
-        versions.writer[done[versions.writer]],
-        nobody,
-        nobody,
-        nobody,
+        versions.writer[committed[versions.writer]],
+        no_reads,
+        no_reads,
+        no_reads,
         {key: writers for key, writers in later.items() if writers},
     )
     size = graph.transactions
-    return made.graph(graph.begin[:size], graph.end[:size])
+    return writes.graph(graph.begin[:size], graph.end[:size])
 
 
 def _half_seen(facts: Facts, cyclic: Graph) -> Anomaly | None:
-    """Return a transaction that saw one write of another, and not another write of it."""
+    """Return a fractured read: a transaction saw one write of another, but missed a second."""
     versions = facts.versions
     first = np.cumsum(versions.count) - versions.count
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
@@ -186,19 +190,19 @@ def _half_seen(facts: Facts, cyclic: Graph) -> Anomaly | None:
         reads[int(versions.reader[row])].append(
             (int(versions.read_key[row]), int(versions.seen[row]))
         )
-    for reader, found in sorted(reads.items()):
-        if len(found) < 2:
+    for reader, observations in sorted(reads.items()):
+        if len(observations) < 2:
             continue
-        saw: dict[int, int] = {}
-        for key, seen in found:
+        observed: dict[int, int] = {}
+        for key, seen in observations:
             at = int(first[key])
-            saw.update(dict.fromkeys(versions.writer[at : at + seen].tolist(), key))
-        for key, seen in found:
+            observed.update(dict.fromkeys(versions.writer[at : at + seen].tolist(), key))
+        for key, seen in observations:
             at = int(first[key])
             missed = versions.writer[at + seen : at + versions.count[key]].tolist()
             for writer in [*missed, *versions.later.get(key, ())]:
-                if writer != reader and saw.get(writer, key) != key:
-                    shown = reader, writer
-                    keys = facts.keys[key], facts.keys[saw[writer]]
-                    return Anomaly("half-seen transaction", Level.READ_COMMITTED, shown, *keys)
+                if writer != reader and observed.get(writer, key) != key:
+                    involved = reader, writer
+                    keys = facts.keys[key], facts.keys[observed[writer]]
+                    return Anomaly("half-seen transaction", Level.READ_COMMITTED, involved, *keys)
     return None

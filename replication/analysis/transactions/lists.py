@@ -1,7 +1,7 @@
-"""Lists: a read shows every append to its key so far, in order.
+"""Version order of list-append histories: a read returns all appends to its key, in order.
 
-So all reads of a key must be beginnings of the longest one, and that is the order of its versions
-(Kingsbury and Alvaro, "Elle", VLDB 2020, §3). What nobody ever read came after it.
+So every read of a key must be a prefix of the longest one, which gives the version order (Kingsbury
+and Alvaro, "Elle", VLDB 2020, §3). Appends that no read observed come after it.
 """
 
 from array import array
@@ -25,24 +25,24 @@ from replication.analysis.values import in_words
 from replication.history import Outcome
 
 Elements: TypeAlias = tuple[Any, ...]
-# The reader, what it saw, and how many of its own appends are at the end of that.
+# The reader, the list that it read, and the number of its own appends at the end of that list.
 _Read: TypeAlias = tuple[int, Elements, int]
 
 
 @dataclass(slots=True)
 class Facts:
-    """What the reads and appends of a history say."""
+    """The version order and the anomalies inferred from a history's reads and appends."""
 
     versions: Versions
     keys: list[Hashable]  # by their number in ``versions``
     took_effect: list[bool]  # by transaction: acknowledged, or unknown and seen
     anomalies: list[Anomaly]
-    found: dict[Hashable, Elements]  # elements that were there before
-    repeated: str = ""  # why no read tells what it saw: an element was appended twice
+    found: dict[Hashable, Elements]  # inferred initial elements
+    repeated: str = ""  # describes an element appended twice, which makes reads ambiguous
 
 
 def infer(history: Transactions) -> Facts:
-    """Return the versions of each list, and what is wrong whatever their order."""
+    """Return the version order of each list, and the anomalies that do not depend on it."""
     return _Lists(history).facts()
 
 
@@ -51,15 +51,15 @@ class _Lists:
         self._all = history.all
         self._writers: defaultdict[Hashable, dict[Any, int]] = defaultdict(dict)  # of each element
         self._reads: defaultdict[Hashable, list[_Read]] = defaultdict(list)
-        self._replaced: set[tuple[Hashable, Any]] = set()  # by their own writers
+        self._replaced: set[tuple[Hashable, Any]] = set()  # intermediate appends
         # By key: appends of one transaction, where it made several.
         self._together: defaultdict[Hashable, list[Elements]] = defaultdict(list)
-        self._found: dict[Hashable, Elements] = {}  # what was there before
+        self._found: dict[Hashable, Elements] = {}  # inferred initial elements
         self._anomalies: list[Anomaly] = []
         self._repeated = ""
         self._count, self._writer = array("q"), array("q")
         self._reader, self._read_key, self._seen = array("q"), array("q"), array("q")
-        self._took_effect = [each.outcome is Outcome.OK for each in self._all]
+        self._took_effect = [txn.outcome is Outcome.OK for txn in self._all]
 
     def facts(self) -> Facts:
         for number, transaction in enumerate(self._all):
@@ -76,7 +76,7 @@ class _Lists:
                     self._reads[key].append((number, value or (), 0))
         for number, transaction in enumerate(self._all):
             if transaction.outcome is Outcome.FAIL:
-                # If somebody else appended the same, it was that one's.
+                # An element that another transaction also appended is attributed to that one.
                 for name, key, value in transaction.actions:
                     if name == APPEND:
                         self._writers[key].setdefault(value, number)
@@ -90,8 +90,8 @@ class _Lists:
             np.frombuffer(self._seen, dtype=np.int64),
         )
         for number, (key, elements) in enumerate(zip(keys, unseen, strict=True)):
-            writers = {self._writers[key][each] for each in elements}
-            later = sorted(each for each in writers if self._took_effect[each])
+            writers = {self._writers[key][element] for element in elements}
+            later = sorted(writer for writer in writers if self._took_effect[writer])
             if later:
                 versions.later[number] = later
         return Facts(
@@ -107,38 +107,38 @@ class _Lists:
             self._repeated = f"{in_words(value)} was appended to {in_words(key)} twice ({lines})"
 
     def _several(self, number: int, actions: Sequence[Action]) -> None:
-        """Take a transaction that uses a key more than once: it must see its own appends."""
-        known: dict[Hashable, Elements] = {}  # as it was before any of them
+        """Process a transaction that uses a key more than once; it must see its own appends."""
+        known: dict[Hashable, Elements] = {}  # each list before this transaction's appends
         own: defaultdict[Hashable, Elements] = defaultdict(tuple)
-        coming: defaultdict[Hashable, list[Any]] = defaultdict(list)
+        remaining: defaultdict[Hashable, list[Any]] = defaultdict(list)
         for name, key, value in reversed(actions):
             if name == APPEND:
-                coming[key].append(value)
+                remaining[key].append(value)
         for name, key, value in actions:
-            mine = own[key]
+            appended = own[key]
             if name == APPEND:
                 self._append(number, key, value)
-                own[key] = (*mine, value)
-                coming[key].pop()
-                if coming[key]:
+                own[key] = (*appended, value)
+                remaining[key].pop()
+                if remaining[key]:
                     self._replaced.add((key, value))
                 continue
             if value is UNREAD:
                 continue
             value = value or ()
-            before = value[: len(value) - len(mine)]
-            if not set(coming[key]).isdisjoint(value):
+            before = value[: len(value) - len(appended)]
+            if not set(remaining[key]).isdisjoint(value):
                 self._wrong("future read", Level.READ_UNCOMMITTED, (number,), key, value)
-            elif value != known.get(key, before) + mine:
+            elif value != known.get(key, before) + appended:
                 self._wrong("internal", Level.READ_COMMITTED, (number,), key, value)
             else:
                 known[key] = before
-                self._reads[key].append((number, value, len(mine)))
+                self._reads[key].append((number, value, len(appended)))
                 continue
             self._reads[key].append((number, value, 0))
-        for key, mine in own.items():
-            if len(mine) > 1:
-                self._together[key].append(mine)
+        for key, appended in own.items():
+            if len(appended) > 1:
+                self._together[key].append(appended)
 
     def _wrong(
         self, name: str, holds: Level, shown: tuple[int, ...], key: Hashable, value: Any
@@ -146,11 +146,11 @@ class _Lists:
         self._anomalies.append(Anomaly(name, holds, shown, key, value))
 
     def _order(self, key: Hashable) -> Iterable[Any]:
-        """Add the versions of a list and their readers; return the elements that nobody saw."""
+        """Record the versions of a list and their readers; return the unobserved elements."""
         reads, writers = self._reads[key], self._writers[key]
         longest: Elements = max((value for _, value, _ in reads), key=len, default=())
         in_order: list[int] = []
-        seen = [0]  # by length of a read: how many versions it shows
+        seen = [0]  # by length of a read: the number of versions that it includes
         for element in longest:
             writer = writers.get(element)
             if writer is not None and self._all[writer].outcome is not Outcome.FAIL:
@@ -176,42 +176,42 @@ class _Lists:
                 if self._replaced and length > own:
                     self._check_last(reader, key, value[length - own - 1])
             else:
-                shown = reader, witness
-                self._wrong("incompatible order", Level.READ_UNCOMMITTED, shown, key, value)
+                involved = reader, witness
+                self._wrong("incompatible order", Level.READ_UNCOMMITTED, involved, key, value)
                 self._check_elements(reader, key, value)
                 compatible = False
         return unseen if compatible else ()
 
     def _check_last(self, reader: int, key: Hashable, element: Any) -> None:
-        """A transaction is seen with its last append, or not at all."""
+        """Record an intermediate read if ``element`` is not its writer's last append to the key."""
         if (key, element) in self._replaced and self._writers[key][element] != reader:
-            shown = reader, self._writers[key][element]
-            self._wrong("intermediate read", Level.READ_UNCOMMITTED, shown, key, element)
+            involved = reader, self._writers[key][element]
+            self._wrong("intermediate read", Level.READ_UNCOMMITTED, involved, key, element)
 
     def _check_together(self, key: Hashable, longest: Elements) -> None:
-        """What one transaction appended is there from its first append on, in its order."""
-        place = {element: at for at, element in enumerate(longest)}
-        for mine in self._together[key]:
-            found = [place.get(element, len(longest)) for element in mine]
-            for before, after, element in zip(found, found[1:], mine, strict=False):
+        """Check that reads contain each transaction's appends in order, with none skipped."""
+        position = {element: at for at, element in enumerate(longest)}
+        for appended in self._together[key]:
+            positions = [position.get(element, len(longest)) for element in appended]
+            for before, after, element in zip(positions, positions[1:], appended, strict=False):
                 if after < before:
-                    reader = next(each for each, value, _ in self._reads[key] if len(value) > after)
-                    shown = reader, self._writers[key][element]
-                    self._wrong("skipped append", Level.READ_UNCOMMITTED, shown, key, element)
+                    reader = next(txn for txn, value, _ in self._reads[key] if len(value) > after)
+                    involved = reader, self._writers[key][element]
+                    self._wrong("skipped append", Level.READ_UNCOMMITTED, involved, key, element)
 
     def _there_before(self, key: Hashable, longest: Elements) -> int:
-        """Return how many elements every read began with though nobody appended them."""
+        """Return the length of the initial prefix: in every read, but never appended."""
         writers = self._writers[key]
-        count = next((at for at, each in enumerate(longest) if each in writers), len(longest))
+        count = next((at for at, element in enumerate(longest) if element in writers), len(longest))
         if not count or any(value[:count] != longest[:count] for _, value, _ in self._reads[key]):
             return 0
         self._found[key] = longest[:count]
         return count
 
     def _check_elements(self, reader: int, key: Hashable, value: Elements) -> None:
-        """Note elements that no read can have shown."""
-        times = Counter(value)
-        for element, count in times.items():
+        """Record an anomaly for each element that is unwritten, duplicated or aborted."""
+        occurrences = Counter(value)
+        for element, count in occurrences.items():
             writer = self._writers[key].get(element)
             if writer is None:
                 self._wrong("value from nowhere", Level.NONE, (reader,), key, element)

@@ -1,8 +1,9 @@
-"""Decides whether registers keep a level, by an order of their versions or by a contradiction.
+"""Decides an isolation level for registers, by finding a version order or a contradiction.
 
-The guessed order is tested like that of lists. What contradicts it is asked on its own, and either
-shows that no order will do, or gives a better one for the next test. Leaving transactions out only
-leaves demands out, so a contradiction among a few is one of all.
+The estimated order is checked like that of lists. The transactions that contradict it go to the
+solver as a subproblem, which either proves that no order exists or improves the order for the next
+round. Omitting transactions only removes constraints, so a contradiction in a subset holds for the
+whole history.
 """
 
 from collections import Counter, defaultdict
@@ -34,34 +35,34 @@ from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.registers import INITIAL, Registers
 
 _ROUNDS_MAX = 20
-_TOGETHER_MAX = 500  # transactions in one question, if nothing else helps
-_STRETCH = 60  # otherwise, and more where all of them are few
+_TOGETHER_MAX = 500  # transactions in one subproblem, as a last resort
+_STRETCH = 60  # usual subproblem size; grows per attempt below _FEW candidates
 _FEW = 2_000
-_WITHOUT_TIME_MAX = 50  # questions in one attempt, if time does not help to answer them
-_APART_MAX = 300  # transactions between two that contradict each other, if those count too
+_WITHOUT_TIME_MAX = 50  # subproblems per attempt, for levels without real-time constraints
+_APART_MAX = 300  # most transactions that a late edge may span and still have included
 
 
 @dataclass(slots=True)
 class Settled:
-    """Whether a level holds, None if that was not decided."""
+    """Whether a level holds; ``holds`` is None if that is undecided."""
 
     holds: bool | None
-    cycle: list[Step] = field(default_factory=list)  # that breaks it
-    order: Ints | None = None  # of all transactions, if they keep time too
+    cycle: list[Step] = field(default_factory=list)  # witness of the violation
+    order: Ints | None = None  # a serial order, if strict serializability holds
 
 
 @dataclass(slots=True)
 class _Doubts:
-    """What contradicts the guessed order: a short cycle, and all that may be involved."""
+    """Conflicts with the estimated order: a short cycle, and all nodes that may be involved."""
 
     cycle: list[Step] = field(default_factory=list)
     nodes: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))
-    place: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))  # of all, in time
+    place: Ints = field(default_factory=lambda: np.zeros(0, dtype=np.int64))  # see ``Places``
     order: Ints | None = None
 
 
 class Orders:
-    """Looks for an order of the versions of registers, starting from their ranks."""
+    """Searches for a version order of registers, starting from their estimated ranks."""
 
     def __init__(self, registers: Registers, begin: Ints, end: Ints) -> None:
         self._registers = registers
@@ -70,34 +71,36 @@ class Orders:
         self._reads = _Rows(registers.reader, len(begin))
 
     def settle(self, level: Level) -> Settled:
-        """Return whether some order of versions keeps ``level``."""
-        everybody = np.flatnonzero(self._registers.took_effect).tolist()
-        before: set[int] = set()
+        """Return whether some version order satisfies ``level``."""
+        all_nodes = np.flatnonzero(self._registers.took_effect).tolist()
+        earlier_nodes: set[int] = set()
         for attempt in range(_ROUNDS_MAX):
             graph = self._registers.versions().graph(self._begin, self._end)
-            doubts = _doubts(graph, level)
-            if not doubts.cycle:
-                return Settled(True, order=doubts.order)
-            near = {step.source for step in doubts.cycle}
-            parts = self._stretches(doubts, attempt)
-            if near <= before and len(everybody) <= _TOGETHER_MAX:
-                parts = [everybody]
+            conflicts = _doubts(graph, level)
+            if not conflicts.cycle:
+                return Settled(True, order=conflicts.order)
+            cycle_nodes = {step.source for step in conflicts.cycle}
+            parts = self._stretches(conflicts, attempt)
+            if cycle_nodes <= earlier_nodes and len(all_nodes) <= _TOGETHER_MAX:
+                parts = [all_nodes]
             elif level is not Level.STRICT_SERIALIZABLE:
                 parts = parts[:_WITHOUT_TIME_MAX]
-            before |= near
-            for part in [sorted(near), *parts]:
-                asked = _Part(self._registers, self._with_sources(part), self._writes, self._reads)
-                found = answer(asked.question(level, self._begin, self._end))
-                if found.order is not None:
-                    asked.put(found.order)
-                elif found.decided:
-                    return Settled(False, asked.steps(found) or doubts.cycle)
+            earlier_nodes |= cycle_nodes
+            for part in [sorted(cycle_nodes), *parts]:
+                subproblem = _Part(
+                    self._registers, self._with_sources(part), self._writes, self._reads
+                )
+                solution = answer(subproblem.question(level, self._begin, self._end))
+                if solution.order is not None:
+                    subproblem.put(solution.order)
+                elif solution.decided:
+                    return Settled(False, subproblem.steps(solution) or conflicts.cycle)
         return Settled(None)
 
     def _stretches(self, doubts: _Doubts, attempt: int) -> list[list[int]]:
-        """Divide transactions into few at a time, if possible where none was under way.
+        """Split the suspect transactions into small groups, preferably where none was running.
 
-        Each attempt takes in more of those around them, and more at a time.
+        Each attempt includes more neighboring transactions, and uses larger groups.
         """
         count, in_time = len(self._begin), np.argsort(doubts.place, kind="stable")
         places = np.argsort(in_time)[doubts.nodes]
@@ -112,37 +115,37 @@ class Orders:
         quiet = self._begin[near[1:]] > np.maximum.accumulate(self._end[near])[:-1]
         return [
             part.tolist()
-            for each in np.split(near, np.flatnonzero(quiet) + 1)
-            for part in np.split(each, range(size, len(each), size))
+            for burst in np.split(near, np.flatnonzero(quiet) + 1)
+            for part in np.split(burst, range(size, len(burst), size))
         ]
 
     def _with_sources(self, part: Iterable[int]) -> list[int]:
-        """Return transactions with those that they read from, as they began."""
-        found = set(part)
-        for reader in list(found):
+        """Return the transactions and those that they read from, sorted by start time."""
+        nodes = set(part)
+        for reader in list(nodes):
             for row in self._reads.of(reader):
                 source = int(self._registers.source[row])
                 if source != INITIAL:
-                    found.add(int(self._registers.writer[source]))
-        return sorted(found, key=self._begin.__getitem__)
+                    nodes.add(int(self._registers.writer[source]))
+        return sorted(nodes, key=self._begin.__getitem__)
 
 
 class _Rows:
-    """Which rows belong to a transaction."""
+    """Index from a transaction to its rows."""
 
     def __init__(self, transactions: Ints, size: int) -> None:
         self._order = np.argsort(transactions, kind="stable")
         self._first = np.searchsorted(transactions[self._order], np.arange(size + 1))
 
     def of(self, transaction: int) -> list[int]:
-        found: list[int] = self._order[
+        rows: list[int] = self._order[
             self._first[transaction] : self._first[transaction + 1]
         ].tolist()
-        return found
+        return rows
 
 
 class _Part:
-    """Some transactions, numbered from 0, as a question on the order of their versions."""
+    """A subset of transactions, renumbered from 0, as a subproblem for the solver."""
 
     def __init__(self, registers: Registers, nodes: list[int], writes: _Rows, reads: _Rows) -> None:
         self._registers = registers
@@ -158,17 +161,17 @@ class _Part:
                 source = int(registers.source[row])
                 writer = INITIAL
                 if source != INITIAL:
-                    found = number.get(int(registers.writer[source]))
-                    if found is None:
-                        continue  # that says nothing of these
-                    writer = found
+                    index = number.get(int(registers.writer[source]))
+                    if index is None:
+                        continue  # the writer is outside the subset
+                    writer = index
                 self._source[int(registers.read_key[row]), at] = writer
 
     def question(self, level: Level, begin: Ints, end: Ints) -> Question:
         readers: defaultdict[int, dict[int, list[int]]] = defaultdict(dict)
         first: defaultdict[int, list[int]] = defaultdict(list)
         for key, writer in sorted(
-            self._row, key=lambda each: self._registers.rank[self._row[each]]
+            self._row, key=lambda version: self._registers.rank[self._row[version]]
         ):
             readers[key][writer] = []
         for (key, reader), writer in self._source.items():
@@ -186,17 +189,17 @@ class _Part:
         return Question(len(self._nodes), edges, readers, first, self._snapshots, following)
 
     def put(self, order: list[Pair]) -> None:
-        """Give the versions the ranks that they have together, in this order."""
+        """Redistribute the ranks of these versions among them to match ``order``."""
         before = Counter((pair.key, pair.second) for pair in order)
         by_key: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
         for (key, writer), row in self._row.items():
             by_key[key].append((before[key, writer], row))
-        for found in by_key.values():
-            rows = [row for _, row in sorted(found)]
+        for versions in by_key.values():
+            rows = [row for _, row in sorted(versions)]
             self._registers.rank[rows] = np.sort(self._registers.rank[rows])
 
     def steps(self, found: Answer) -> list[Step]:
-        """Return the cycle of an answer with the reason for each step."""
+        """Return the solver's cycle with the dependency behind each step."""
         known = set(found.known)
         return [
             self._step(one.node, other, known)
@@ -204,7 +207,7 @@ class _Part:
         ]
 
     def _step(self, one: int, other: Passed, known: set[Pair]) -> Step:
-        """Return why one comes before the other."""
+        """Return the dependency that orders ``one`` before ``other``."""
         ends = self._nodes[one], self._nodes[other.node]
         reasons = dict(self._reasons(one, other.node, known))
         if other.missed:
@@ -215,7 +218,7 @@ class _Part:
         return Step(*ends, kind, -1 if kind is None else reasons[kind])
 
     def _reasons(self, one: int, other: int, known: set[Pair]) -> Iterator[tuple[Kind, int]]:
-        """Yield kinds and keys, the one that says most first."""
+        """Yield (kind, key) of each dependency between the two, the most informative first."""
         keys = sorted({key for key, _ in self._row})
         yield from ((Kind.WR, key) for key in keys if self._source.get((key, other)) == one)
         for key in keys:
@@ -228,19 +231,19 @@ class _Part:
 
 
 def _doubts(graph: Graph, level: Level) -> _Doubts:
-    found = places(graph)
-    wrong = in_cycles(graph, found)
-    nodes = wrong.source
+    placement = places(graph)
+    cyclic = in_cycles(graph, placement)
+    nodes = cyclic.source
     cycle: list[Step] = []
     if level is Level.STRICT_SERIALIZABLE:
-        order = strict_order(graph, found)
+        order = strict_order(graph, placement)
         if order is not None:
             return _Doubts(order=order)
-        cycle = against_time(graph, found)
-        nodes = np.concatenate([nodes, np.flatnonzero(spanned(graph, found, _APART_MAX))])
+        cycle = against_time(graph, placement)
+        nodes = np.concatenate([nodes, np.flatnonzero(spanned(graph, placement, _APART_MAX))])
     elif level is Level.SNAPSHOT_ISOLATION:
-        wrong = strong(without_two_rw(wrong))
-    if not cycle and len(wrong.source):
-        cycle = shortest_cycle(wrong)
+        cyclic = strong(without_two_rw(cyclic))
+    if not cycle and len(cyclic.source):
+        cycle = shortest_cycle(cyclic)
     size = graph.transactions
-    return _Doubts(cycle, np.unique(nodes[nodes < size]), found.place[:size])
+    return _Doubts(cycle, np.unique(nodes[nodes < size]), placement.place[:size])

@@ -1,4 +1,4 @@
-"""The isolation level of registers, whose reads do not show the order of versions."""
+"""Isolation levels of register histories, whose reads do not reveal the version order."""
 
 from collections import defaultdict
 from collections.abc import Hashable, Mapping
@@ -18,43 +18,43 @@ _BY_ORDER = (Level.STRICT_SERIALIZABLE, Level.SERIALIZABLE, Level.SNAPSHOT_ISOLA
 
 
 def judge_registers(history: Transactions, initial: Mapping[Hashable, Any]) -> Judgement:
-    """Return what breaks each level, the highest first: what holds there holds below."""
+    """Return the violation of each level. Checks the strongest first, as it implies the rest."""
     registers = Registers(history, initial)
-    judged = Judgement(registers.keys, repeated=registers.repeated)
+    result = Judgement(registers.keys, repeated=registers.repeated)
     if registers.repeated:
-        return judged
-    judged.notes += there_before(registers.found)
-    judged.anomalies = registers.anomalies
-    for each in judged.anomalies:
-        judged.broken.setdefault(each.holds, each)
-    begin = np.array([each.begin for each in history.all], dtype=np.int64)
-    end = np.array([each.end for each in history.all], dtype=np.int64)
+        return result
+    result.notes += there_before(registers.found)
+    result.anomalies = registers.anomalies
+    for anomaly in result.anomalies:
+        result.broken.setdefault(anomaly.holds, anomaly)
+    begin = np.array([txn.begin for txn in history.all], dtype=np.int64)
+    end = np.array([txn.end for txn in history.all], dtype=np.int64)
     for level in _BY_ORDER:
-        if judged.broken and min(judged.broken) < level < Level.STRICT_SERIALIZABLE:
+        if result.broken and min(result.broken) < level < Level.STRICT_SERIALIZABLE:
             continue  # it cannot hold
         settled = _settled(registers, level, begin, end)
         if settled.holds is False:
-            judged.broken.setdefault(Level(level - 1), Cycle(settled.cycle, derived=True))
+            result.broken.setdefault(Level(level - 1), Cycle(settled.cycle, derived=True))
         elif settled.holds:
-            judged.held = level
-            if settled.order is not None and not judged.broken:
-                there = np.flatnonzero(registers.took_effect)
-                judged.order = settled.order[np.isin(settled.order, there)].tolist()
-            return judged
-    judged.held = Level.READ_ATOMIC
+            result.held = level
+            if settled.order is not None and not result.broken:
+                effective = np.flatnonzero(registers.took_effect)
+                result.order = settled.order[np.isin(settled.order, effective)].tolist()
+            return result
+    result.held = Level.READ_ATOMIC
     flow = strong(_reads(registers, begin, end))
     if len(flow.source):
-        judged.broken.setdefault(Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow)))
-        return judged
-    half = _half_seen(registers, begin, end)
-    if half is not None:
-        judged.broken.setdefault(Level.READ_COMMITTED, half)
-    return judged
+        result.broken.setdefault(Level.READ_UNCOMMITTED, Cycle(shortest_cycle(flow)))
+        return result
+    fractured = _half_seen(registers, begin, end)
+    if fractured is not None:
+        result.broken.setdefault(Level.READ_COMMITTED, fractured)
+    return result
 
 
 def _settled(registers: Registers, level: Level, begin: Ints, end: Ints) -> Settled:
     if level is Level.SERIALIZABLE:
-        # Mostly a replica lags, and only reads are late. Then time still tells the order of writes.
+        # Usually a replica lags and only reads are stale. Real time then still orders the writes.
         since = np.zeros(len(begin), dtype=np.int64)
         since[registers.writer] = begin[registers.writer]
         registers.guess(since, end)
@@ -65,7 +65,7 @@ def _settled(registers: Registers, level: Level, begin: Ints, end: Ints) -> Sett
 
 
 def _reads(registers: Registers, begin: Ints, end: Ints) -> Graph:
-    """Return who read from whom, which is all that read committed is about."""
+    """Return the reads-from graph, which is all that read committed depends on."""
     seen = np.flatnonzero(registers.source != INITIAL)
     writer = registers.writer[registers.source[seen]]
     kind = np.full(len(seen), Kind.WR, dtype=np.int64)
@@ -75,10 +75,10 @@ def _reads(registers: Registers, begin: Ints, end: Ints) -> Graph:
 
 
 def _half_seen(registers: Registers, begin: Ints, end: Ints) -> Anomaly | None:
-    """Return a transaction that saw one write of another, and not another write of it.
+    """Return a fractured read: a transaction saw one write of another, but missed a second.
 
-    If it read one key from S and another from U, which wrote both, then U came before S. These
-    orders and those of reads must have no cycle (Biswas and Enea, OOPSLA 2019).
+    If it read one key from S and another from U, which wrote both, then U precedes S. These edges
+    and the reads-from edges together must be acyclic (Biswas and Enea, OOPSLA 2019).
     """
     wrote = set(zip(registers.key.tolist(), registers.writer.tolist(), strict=True))
     reads: defaultdict[int, list[tuple[int, int]]] = defaultdict(list)
@@ -91,21 +91,23 @@ def _half_seen(registers: Registers, begin: Ints, end: Ints) -> Anomaly | None:
         writer = INITIAL if row == INITIAL else int(registers.writer[row])
         reads[reader].append((key, writer))
     derived: list[tuple[int, int, Anomaly]] = []
-    for reader, found in reads.items():
-        for key, writer in found:
-            for also, other in found:
+    for reader, observations in reads.items():
+        for key, writer in observations:
+            for other_key, other in observations:
                 if other in (INITIAL, writer) or (key, other) not in wrote:
                     continue
-                keys = registers.keys[key], registers.keys[also]
-                why = Anomaly("half-seen transaction", Level.READ_COMMITTED, (reader, other), *keys)
+                keys = registers.keys[key], registers.keys[other_key]
+                anomaly = Anomaly(
+                    "half-seen transaction", Level.READ_COMMITTED, (reader, other), *keys
+                )
                 if writer == INITIAL:
-                    return why
-                derived.append((other, writer, why))
+                    return anomaly
+                derived.append((other, writer, anomaly))
     if not derived:
         return None
     before = np.array([(other, writer) for other, writer, _ in derived], dtype=np.int64).T
     numbers = np.arange(len(derived))  # in place of keys
     graph = joined(_reads(registers, begin, end), before[0], before[1], Kind.WW, numbers)
-    wrong = strong(graph)
-    rows = wrong.key[wrong.kind == Kind.WW]
+    cyclic = strong(graph)
+    rows = cyclic.key[cyclic.kind == Kind.WW]
     return derived[int(rows[0])][2] if len(rows) else None

@@ -1,6 +1,7 @@
-"""Registers: a read tells who wrote its value, but not which values came before.
+"""Versions of read-write registers: a read identifies its writer, but not the earlier versions.
 
-So the order of versions is guessed from time, which is mostly right (``orders`` decides the rest).
+So the version order is estimated from real time, which is usually right; ``orders`` decides the
+rest.
 """
 
 from collections import defaultdict
@@ -18,27 +19,27 @@ from replication.analysis.transactions.versions import Versions
 from replication.analysis.values import in_words
 from replication.history import Outcome
 
-INITIAL = -1  # what is read before anybody wrote
+INITIAL = -1  # the version before any write
 
 
 class Registers:
-    """Who wrote and who read which version. A version is a row of ``key``, ``writer``, ``rank``."""
+    """Writers and readers of all versions. A version is a row of ``key``, ``writer``, ``rank``."""
 
     def __init__(self, history: Transactions, initial: Mapping[Hashable, Any]) -> None:
         self._all = history.all
-        self._held = dict(initial)  # at first; otherwise nothing
+        self._held = dict(initial)  # initial values; None by default
         self._numbers: dict[Hashable, int] = {}
         self._rows: defaultdict[Hashable, dict[Any, int]] = defaultdict(dict)  # by key and value
-        self._replaced: set[tuple[Hashable, Any]] = set()  # by their own writers
+        self._replaced: set[tuple[Hashable, Any]] = set()  # intermediate writes
         self.anomalies: list[Anomaly] = []
         self.repeated = ""
         written: list[tuple[int, int]] = []  # key and writer of each version
-        # If a value was written by one that failed and by another, it was the other's.
+        # A value written by both an aborted transaction and another one is attributed to the other.
         for failed in (False, True):
             for number, transaction in enumerate(self._all):
                 if (transaction.outcome is Outcome.FAIL) is failed:
                     self._write(number, transaction.actions, written, failed)
-        self.took_effect = [each.outcome is Outcome.OK for each in self._all]
+        self.took_effect = [txn.outcome is Outcome.OK for txn in self._all]
         seen = [
             (number, key, value)
             for number, transaction in enumerate(self._all)
@@ -66,7 +67,7 @@ class Registers:
         written: list[tuple[int, int]],
         failed: bool,
     ) -> None:
-        mine: dict[Hashable, Any] = {}
+        own_writes: dict[Hashable, Any] = {}
         for name, key, value in actions:
             if name == READ:
                 continue
@@ -75,13 +76,13 @@ class Registers:
                 if failed:
                     continue
                 self._repeat(key, value, number, written)
-            if key in mine:
-                self._replaced.add((key, mine[key]))
-                rows[value] = rows[mine[key]]
+            if key in own_writes:
+                self._replaced.add((key, own_writes[key]))
+                rows[value] = rows[own_writes[key]]
             else:
                 rows[value] = len(written)
                 written.append((self._numbers.setdefault(key, len(self._numbers)), number))
-            mine[key] = value
+            own_writes[key] = value
 
     def _repeat(
         self, key: Hashable, value: Any, number: int, written: list[tuple[int, int]]
@@ -92,11 +93,13 @@ class Registers:
         if value == self._held.get(key):
             self.repeated += ", where it was from the beginning"
         else:
-            lines = [self._all[each].line for each in (written[self._rows[key][value]][1], number)]
+            lines = [
+                self._all[writer].line for writer in (written[self._rows[key][value]][1], number)
+            ]
             self.repeated += f" twice (lines {lines[0]} and {lines[1]})"
 
     def _from_outside(self, number: int, actions: Sequence[Action]) -> Iterator[tuple[Any, Any]]:
-        """Yield key and value of each read that its own transaction does not explain."""
+        """Yield key and value of each external read: one not explained by its own transaction."""
         if len(actions) == 1:
             yield from ((key, value) for name, key, value in actions if _tells(name, value))
             return
@@ -106,7 +109,8 @@ class Registers:
                 known[key] = value
             elif _tells(name, value) and (key not in known or known[key] != value):
                 if any(
-                    did != READ and (also, each) == (key, value) for did, also, each in actions[at:]
+                    action != READ and (other_key, other_value) == (key, value)
+                    for action, other_key, other_value in actions[at:]
                 ):
                     self._wrong("future read", Level.READ_UNCOMMITTED, (number,), key, value)
                     continue
@@ -116,28 +120,28 @@ class Registers:
                 yield key, value
 
     def _there_before(self, seen: list[tuple[int, Hashable, Any]]) -> dict[Hashable, Any]:
-        """Return one value for each key that was read though nobody wrote it.
+        """Infer initial values: per key, the first value that was read but never written.
 
-        Unless it is known what was there: it was said, or somebody found nothing.
+        Keys are skipped if their initial value was given, or if a read returned None.
         """
-        found: dict[Hashable, Any] = {}
+        inferred: dict[Hashable, Any] = {}
         for _, key, value in seen:
             if value is not None and value not in self._rows[key] and key not in self._held:
-                found.setdefault(key, value)
-        for _, key, value in seen if found else ():
+                inferred.setdefault(key, value)
+        for _, key, value in seen if inferred else ():
             if value is None:
-                found.pop(key, None)
-        return found
+                inferred.pop(key, None)
+        return inferred
 
     def _row(
         self, reader: int, key: Hashable, value: Any, written: list[tuple[int, int]]
     ) -> int | None:
-        """Return which version was read, None if it cannot have been one."""
+        """Return the version that was read, or None if the read yields no dependency."""
         if value == self._held.get(key):
             return INITIAL
         row = self._rows[key].get(value)
         if row is None and value is None:
-            return None  # what was there was not nothing: this does not say what it was
+            return None  # the initial value is not None, so this read carries no information
         if row is None:
             self._wrong("value from nowhere", Level.NONE, (reader,), key, value)
             return None
@@ -164,15 +168,15 @@ class Registers:
 
     def versions(self) -> Versions:
         """Return the versions in the order of their ranks."""
-        there = np.array(self.took_effect, dtype=np.bool_)
-        rows = np.flatnonzero(there[self.writer])
+        took_effect = np.array(self.took_effect, dtype=np.bool_)
+        rows = np.flatnonzero(took_effect[self.writer])
         rows = rows[np.lexsort((self.rank[rows], self.key[rows]))]
         count = np.bincount(self.key[rows], minlength=len(self._numbers))
-        place = np.zeros(len(self.key) + 1, dtype=np.int64)  # the last is INITIAL
-        place[rows] = np.arange(len(rows)) - np.repeat(np.cumsum(count) - count, count) + 1
-        return Versions(count, self.writer[rows], self.reader, self.read_key, place[self.source])
+        position = np.zeros(len(self.key) + 1, dtype=np.int64)  # the last is INITIAL
+        position[rows] = np.arange(len(rows)) - np.repeat(np.cumsum(count) - count, count) + 1
+        return Versions(count, self.writer[rows], self.reader, self.read_key, position[self.source])
 
 
 def _tells(name: str, value: Any) -> bool:
-    """Return whether an action is a read that says what was there."""
+    """Return whether an action is a read with a known result."""
     return name == READ and value is not UNREAD

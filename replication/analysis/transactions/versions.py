@@ -1,4 +1,4 @@
-"""The versions of each key in order, who read which, and what follows for the transactions."""
+"""The version order of each key, its readers, and the dependency graph that they imply."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass, field
@@ -11,18 +11,18 @@ from replication.analysis.view import NEVER
 
 @dataclass(slots=True)
 class Versions:
-    """Who wrote each version and who read it, as columns. Keys and transactions are numbers."""
+    """The writer and readers of each version, as columns. Keys and transactions are numbers."""
 
-    count: Ints  # by key: its versions
+    count: Ints  # by key: the number of versions
     writer: Ints  # of each version, key by key, the oldest first
     reader: Ints
     read_key: Ints
-    seen: Ints  # versions that the reader found
-    # By key: who wrote it after all these, in an order that nobody saw.
+    seen: Ints  # by read: the version's position in its key, from 1; 0: the initial value
+    # By key: the writers that follow all these versions, in an unobserved order.
     later: dict[int, list[int]] = field(default_factory=dict)
 
     def graph(self, begin: Ints, end: Ints) -> Graph:
-        """Return what comes before what, given when each transaction began and ended."""
+        """Return the dependency graph, given the start and end time of each transaction."""
         return _Edges(self, begin, end).graph()
 
 
@@ -56,7 +56,10 @@ class _Edges:
             np.concatenate(
                 [
                     written * self._nodes + self._writer,
-                    *(key * self._nodes + np.array(each) for key, each in self._later.items()),
+                    *(
+                        key * self._nodes + np.array(writers)
+                        for key, writers in self._later.items()
+                    ),
                 ]
             ),
         )
@@ -77,7 +80,7 @@ class _Edges:
         self._parts.append((source, target, kinds, key))
 
     def _add_later(self) -> None:
-        """Put what nobody saw behind the last version, and behind all that read the last one."""
+        """Order unobserved writes after the last observed version and after all its readers."""
         last_readers: dict[int, list[int]] = {key: [] for key in self._later}
         unseen = np.zeros(len(self._count), dtype=np.bool_)
         unseen[list(self._later)] = True
@@ -87,38 +90,38 @@ class _Edges:
         for key, writers in self._later.items():
             if self._count[key]:
                 last = int(self._writer[self._first[key] + self._count[key] - 1])
-                self._few += [(last, each, Kind.WW, key) for each in writers]
+                self._few += [(last, writer, Kind.WW, key) for writer in writers]
             self._every_pair(last_readers[key], writers, key)
         if self._few:
             columns = np.array(self._few, dtype=np.int64).T
             self._parts.append((columns[0], columns[1], columns[2], columns[3]))
 
     def _every_pair(self, readers: Iterable[int], writers: list[int], key: int) -> None:
-        """Put each reader before each writer but itself, with few edges.
+        """Order each reader before every writer except itself, with a linear number of edges.
 
-        Two chains of helpers lead to all writers from the nth on, and to all up to the nth.
+        Two chains of helper nodes reach all writers from the nth on, and all up to the nth.
         """
-        place = {writer: number for number, writer in enumerate(writers)}
+        position = {writer: number for number, writer in enumerate(writers)}
         if len(writers) == 1:
-            self._few += [(each, writers[0], Kind.RW, key) for each in readers]
+            self._few += [(reader, writers[0], Kind.RW, key) for reader in readers]
             return
         onward = self._chain(writers, key)
         back = self._chain(writers[::-1], key)
-        for each in readers:
-            own = place.get(each)
+        for reader in readers:
+            own = position.get(reader)
             if own is None:
-                self._few.append((each, onward[0], Kind.RW, key))
+                self._few.append((reader, onward[0], Kind.RW, key))
                 continue
             if own + 1 < len(writers):
-                self._few.append((each, onward[own + 1], Kind.OVER, key))
+                self._few.append((reader, onward[own + 1], Kind.OVER, key))
             if own:
-                self._few.append((each, back[len(writers) - own], Kind.OVER, key))
+                self._few.append((reader, back[len(writers) - own], Kind.OVER, key))
 
     def _chain(self, writers: list[int], key: int) -> range:
-        """Return helpers, each of which leads to its writer and to the next helper."""
+        """Return new helper nodes, each with an edge to its writer and to the next helper."""
         begin = self._nodes + self._helpers
         self._helpers += len(writers)
-        made = range(begin, begin + len(writers))
-        self._few += [(*each, Kind.ON, key) for each in zip(made, writers, strict=True)]
-        self._few += [(each, each + 1, Kind.ON, key) for each in made[:-1]]
-        return made
+        helpers = range(begin, begin + len(writers))
+        self._few += [(*edge, Kind.ON, key) for edge in zip(helpers, writers, strict=True)]
+        self._few += [(helper, helper + 1, Kind.ON, key) for helper in helpers[:-1]]
+        return helpers

@@ -1,4 +1,4 @@
-"""Tells what went wrong between a few transactions, in a sentence or two."""
+"""Describes a transaction anomaly in a sentence or two."""
 
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
@@ -21,7 +21,7 @@ from replication.analysis.words import listed, plural
 from replication.history import Outcome
 
 _VERBS = {READ: "read", WRITE: "write", APPEND: "append"}
-# {0} and {1} are transactions, {key} and {value} what the anomaly is about.
+# {0} and {1} are transactions; {key} and {value} are the data involved.
 _ANOMALIES = {
     "value from nowhere": "{0} read {value} from {key}, which nobody wrote",
     "lost beginning": "{0} did not find {value} in {key}, where it was from the beginning",
@@ -34,7 +34,7 @@ _ANOMALIES = {
     "internal": "{0} read {value} from {key}, which contradicts what it had done before",
     "half-seen transaction": "{0} saw what {1} wrote to {value}, but not what it wrote to {key}",
 }
-# Of a cycle: what it is called, what all of them did, and what two did.
+# By name of a cycle: its description for three or more transactions, and for two.
 _CYCLES = {
     "dirty write": ("each overwrote the next one", "each overwrote the other"),
     "circular reads": ("each depends on the next one", "each saw or replaced what the other wrote"),
@@ -56,7 +56,7 @@ _CYCLES = {
 
 
 def name_of(cycle: Cycle) -> str:
-    """Return what people call such a cycle."""
+    """Return the common name of the anomaly that a cycle represents."""
     kinds = [step.kind for step in cycle.steps]
     reads = kinds.count(Kind.RW)
     if None in kinds:
@@ -78,7 +78,7 @@ def name_of(cycle: Cycle) -> str:
 
 
 class Teller:
-    """Tells of the transactions of one history. They are called T1, T2 ... as they began."""
+    """Describes anomalies of one history. Transactions are named T1, T2 ... in order of start."""
 
     def __init__(self, history: Transactions, keys: Sequence[Hashable]) -> None:
         self._all = history.all
@@ -89,47 +89,47 @@ class Teller:
         return self._anomaly(found) if isinstance(found, Anomaly) else self._cycle(found)
 
     def _anomaly(self, found: Anomaly) -> tuple[str, Witness]:
-        half = found.name == "half-seen transaction"
-        value = self._key(found.value) if half else in_words(found.value)
-        about = {"key": self._key(found.key), "value": value}
-        text = _ANOMALIES[found.name]
-        short = text.format(*map(_name, found.transactions), **about)
-        long = text.format(*map(self._who, found.transactions), **about)
+        fractured = found.name == "half-seen transaction"
+        value = self._key(found.value) if fractured else in_words(found.value)
+        fields = {"key": self._key(found.key), "value": value}
+        template = _ANOMALIES[found.name]
+        short = template.format(*map(_name, found.transactions), **fields)
+        long = template.format(*map(self._who, found.transactions), **fields)
         return short, self._witness(found.name, long, found.transactions, found.key)
 
     def _cycle(self, found: Cycle) -> tuple[str, Witness]:
         name, steps = name_of(found), found.steps
-        shown = [step.source for step in steps]
+        involved = [step.source for step in steps]
         keys = list(dict.fromkeys(step.key for step in steps if step.kind is not None))
-        long = f"{_CYCLES[name][len(shown) == 2]}. {' '.join(map(self._step, steps))}"
+        long = f"{_CYCLES[name][len(involved) == 2]}. {' '.join(map(self._step, steps))}"
         key = self._keys[keys[0]] if len(keys) == 1 else None
-        witness = self._witness(name, long.removesuffix("."), shown, key)
+        witness = self._witness(name, long.removesuffix("."), involved, key)
         return self._headline(name, steps), witness
 
     def _headline(self, name: str, steps: Sequence[Step]) -> str:
-        """Return what happened, so that it can be read alone."""
-        everybody = listed([_name(step.source) for step in sorted(steps, key=_source)])
+        """Return a self-contained summary of a cycle."""
+        names = listed([_name(step.source) for step in sorted(steps, key=_source)])
         other = "the other" if len(steps) == 2 else "the next one"
-        # The step that tells most: a missed write after the others, or what time contradicts.
+        # The most informative step: the first anti-dependency, starting after any real-time edge.
         at = next((at for at, step in enumerate(steps) if step.kind is None), -1)
         after = [*steps[at + 1 :], *steps[: at + 1]]
-        told = next((step for step in after if step.kind in (Kind.RW, Kind.OVER)), after[0])
-        one, another = _name(told.source), _name(told.target)
-        where = self._key(self._keys[told.key])
+        main = next((step for step in after if step.kind in (Kind.RW, Kind.OVER)), after[0])
+        one, another = _name(main.source), _name(main.target)
+        where = self._key(self._keys[main.key])
         missed = [step for step in steps if step.kind in (Kind.RW, Kind.OVER)]
         match name:
             case "write skew" if len(steps) == 2:
-                return f"{everybody} each missed what the other wrote (write skew)"
+                return f"{names} each missed what the other wrote (write skew)"
             case "write skew":
-                pairs = [f"{_name(each.source)} what {_name(each.target)}" for each in missed]
+                pairs = [f"{_name(step.source)} what {_name(step.target)}" for step in missed]
                 return f"{listed(pairs).replace(' what', ' missed what', 1)} wrote (write skew)"
             case "long fork":
                 readers = listed(sorted(_name(step.source) for step in missed))
                 return f"{readers} saw two writes in opposite orders (long fork)"
             case "dirty write":
-                return f"{everybody} each overwrote {other} (dirty write)"
+                return f"{names} each overwrote {other} (dirty write)"
             case "circular reads":
-                return f"{everybody} each saw or replaced what {other} wrote"
+                return f"{names} each saw or replaced what {other} wrote"
             case "lost update":
                 return f"{one} changed {where} without seeing what {another} wrote (lost update)"
             case "read skew":
@@ -143,36 +143,36 @@ class Teller:
             case "late write" if len(steps) == 2:
                 return f"{where} has {one} before {another}, which had ended when {one} began"
             case "impossible order":
-                return f"{everybody} contradict each other, whichever wrote first"
-        return f"{everybody} contradict the time at which they ran"
+                return f"{names} contradict each other, whichever wrote first"
+        return f"{names} contradict the time at which they ran"
 
     def _witness(self, name: str, text: str, shown: Sequence[int], key: Hashable | None) -> Witness:
         return Witness(
             f"{name[0].upper()}{name[1:]}: {text}.",
             None if key is None else str(key),
-            sorted(self._all[each].line for each in shown),
-            max(self._all[each].begin for each in shown),
+            sorted(self._all[number].line for number in shown),
+            max(self._all[number].begin for number in shown),
             picture=self._picture(sorted(shown)),
         )
 
     def _picture(self, shown: Sequence[int]) -> WitnessPicture:
-        """Return each transaction of the file as a bar from line to line."""
-        there = [number for number in shown if self._all[number].line]
-        last = max(self._all[number].end_line or 0 for number in there) + 1
-        bars = [self._bar(number, last) for number in there]
+        """Return a timeline with a bar per recorded transaction, from its first to last line."""
+        recorded = [number for number in shown if self._all[number].line]
+        last = max(self._all[number].end_line or 0 for number in recorded) + 1
+        bars = [self._bar(number, last) for number in recorded]
         return WitnessPicture(min(bar.start_ns for bar in bars), last, bars)
 
     def _bar(self, number: int, last: int) -> WitnessBar:
-        each = self._all[number]
-        unknown = each.outcome is Outcome.UNKNOWN
+        txn = self._all[number]
+        unknown = txn.outcome is Outcome.UNKNOWN
         return WitnessBar(
-            each.line,
+            txn.line,
             _name(number),
-            each.outcome,
-            each.line,
-            last if unknown or each.end_line is None else each.end_line,
+            txn.outcome,
+            txn.line,
+            last if unknown or txn.end_line is None else txn.end_line,
             unknown,
-            ", ".join(f"{_VERBS[name]} {in_words(key)}" for name, key, _ in each.actions),
+            ", ".join(f"{_VERBS[name]} {in_words(key)}" for name, key, _ in txn.actions),
             None,
             proof=True,
         )
@@ -183,48 +183,51 @@ class Teller:
             return f"{source} had ended before {target} began."
         key = self._keys[step.key]
         where, wrote = self._key(key), "appended" if self._is_list(key) else "wrote"
-        mine, theirs = self._written(step.source, key), self._written(step.target, key)
+        source_writes, target_writes = (
+            self._written(step.source, key),
+            self._written(step.target, key),
+        )
         if step.kind is Kind.WR:
             seen = self._seen(step.target, key)
-            shown = [each for each in mine if each in seen] or mine
-            return f"{source} {wrote} {in_words(shown[-1])} to {where} before {target} read it."
+            observed = [value for value in source_writes if value in seen] or source_writes
+            return f"{source} {wrote} {in_words(observed[-1])} to {where} before {target} read it."
         if step.kind is Kind.WW:
-            later = f"{target} {wrote} {in_words(theirs[-1])}"
-            return f"{source} {wrote} {in_words(mine[-1])} to {where} before {later}."
+            later = f"{target} {wrote} {in_words(target_writes[-1])}"
+            return f"{source} {wrote} {in_words(source_writes[-1])} to {where} before {later}."
         seen = self._seen(step.source, key)
-        missed = [each for each in theirs if each not in seen] or theirs
+        missed = [value for value in target_writes if value not in seen] or target_writes
         return f"{source} read {where} before {target} {wrote} {in_words(missed[0])} to it."
 
     def _written(self, number: int, key: Hashable) -> list[Any]:
         actions = self._all[number].actions
-        return [value for name, also, value in actions if also == key and name != READ]
+        return [value for name, other_key, value in actions if other_key == key and name != READ]
 
     def _seen(self, number: int, key: Hashable) -> list[Any]:
-        """Return what a transaction read from ``key``: values, or the elements of a list."""
-        found: list[Any] = []
-        for name, also, value in self._all[number].actions:
-            if also == key and name == READ and value is not UNREAD:
-                found += value if isinstance(value, tuple) else [value]
-        return found
+        """Return the values, or list elements, that a transaction read from ``key``."""
+        values: list[Any] = []
+        for name, other_key, value in self._all[number].actions:
+            if other_key == key and name == READ and value is not UNREAD:
+                values += value if isinstance(value, tuple) else [value]
+        return values
 
     def _is_list(self, key: Hashable) -> bool:
-        return any(each[0] == APPEND for one in self._all[:100] for each in one.actions)
+        return any(action[0] == APPEND for txn in self._all[:100] for action in txn.actions)
 
     def _key(self, key: Hashable) -> str:
         return f"{'list' if self._is_list(key) else 'key'} {in_words(key)}"
 
     def _who(self, number: int) -> str:
         """Return "T72 (process 1, lines 138, 150)"."""
-        each = self._all[number]
-        if each.who:
-            return f"{_name(number)} ({each.who})"
-        if not each.line:
+        txn = self._all[number]
+        if txn.who:
+            return f"{_name(number)} ({txn.who})"
+        if not txn.line:
             return f"{_name(number)} (not in the file)"
-        process = "" if each.process is None else f"process {each.process}, "
-        lines = f"line {each.line}"
-        if each.end_line not in (None, each.line):
-            lines = f"lines {each.line}, {each.end_line}"
-        unknown = ", outcome unknown" if each.outcome is Outcome.UNKNOWN else ""
+        process = "" if txn.process is None else f"process {txn.process}, "
+        lines = f"line {txn.line}"
+        if txn.end_line not in (None, txn.line):
+            lines = f"lines {txn.line}, {txn.end_line}"
+        unknown = ", outcome unknown" if txn.outcome is Outcome.UNKNOWN else ""
         return f"{_name(number)} ({process}{lines}{unknown})"
 
 
@@ -237,11 +240,11 @@ def _name(number: int) -> str:
 
 
 def there_before(found: Mapping[Hashable, Any]) -> list[str]:
-    """Return a note on values that were read though nobody wrote them, if there are any."""
-    told = [f"{in_words(value)} in {in_words(key)}" for key, value in found.items()]
-    if not told:
+    """Return a note on values that were read but never written, if there are any."""
+    descriptions = [f"{in_words(value)} in {in_words(key)}" for key, value in found.items()]
+    if not descriptions:
         return []
-    return [f"read, but never written, so taken for what was there before: {listed(told)}"]
+    return [f"read, but never written, so taken for what was there before: {listed(descriptions)}"]
 
 
 def in_one_order(count: int) -> str:

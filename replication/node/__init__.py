@@ -1,8 +1,8 @@
-"""What real and virtual nodes do alike, around one core.
+"""Node logic shared by real processes and the simulator.
 
-admission  which operations a busy node still takes
-clock      its clocks, right or wrong
-gate       faults on the messages of its links
-messages   what operations and their results are wrapped in
-events     what it tells, as plain values
+admission  admission control: load shedding by queueing delay
+clock      a node's clocks, with injected faults
+gate       message faults on a link
+messages   protobuf envelopes for events, operations and results
+events     events as plain JSON values
 """

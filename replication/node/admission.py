@@ -1,9 +1,9 @@
-"""Whether a node still takes an operation: by how long it has waited, not by how many others wait.
+"""Admission control: shed load by queueing delay, not by queue length.
 
-A queue with room for thousands lets everybody wait, and what comes out of it is too old for its
-client: the node works for nobody, and its heartbeats wait as well. So what is bounded is the time
-that is spent in the queue (Nichols and Jacobson, "Controlling Queue Delay", ACM Queue 10(5), 2012).
-To refuse costs next to nothing, and the client can ask another node, or again a little later.
+In a queue of thousands, operations wait so long that their clients have given up: the node's work
+is wasted, and its heartbeats are delayed as well. So the time spent in the queue is bounded
+(Nichols and Jacobson, "Controlling Queue Delay", ACM Queue 10(5), 2012). A rejection costs almost
+nothing, and the client can retry on another node or a little later.
 """
 
 from replication.errors import Overloaded
@@ -12,10 +12,9 @@ WAIT_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
 
 
 def refusal(waited_ns: int, left_ns: int) -> Overloaded | None:
-    """Return why a node does not begin an operation, None if it does.
+    """Return the error with which to reject an operation, or None to admit it.
 
-    It has waited for ``waited_ns`` since its client sent it, and ``left_ns`` are left until its
-    deadline.
+    ``waited_ns`` is the time since the client sent it, ``left_ns`` the time until its deadline.
     """
     if left_ns <= 0:
         return Overloaded("the deadline passed before the operation was begun")

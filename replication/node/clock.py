@@ -1,4 +1,4 @@
-"""The clocks of one node: right, fast, slow, or wrong on purpose; the same in both worlds."""
+"""A node's clocks with injected offset, drift and strobe, in real and simulated runs."""
 
 from dataclasses import dataclass
 
@@ -9,20 +9,20 @@ MILLION = 1_000_000
 
 @dataclass(frozen=True, slots=True)
 class ClockFault:
-    """How the clocks of a node are wrong."""
+    """A fault injected into a node's clocks."""
 
     offset_ns: int = 0  # of the wall clock; negative: behind
     drift_ppm: int = 0  # parts per million by which both clocks run fast; negative: slow
-    strobe_ns: int = 0  # the offset is there for this long, then not, and so on; 0: all the time
+    strobe_ns: int = 0  # the offset toggles on and off at this interval; 0: always on
 
 
 class FaultyClock:
-    """A node's readings of the time, from the true time of its machine.
+    """A node's monotonic and wall clocks, derived from the true time of its machine.
 
-    A drift changes the rate of both its clocks, so that timeouts come early or late, too. An offset
-    and a strobe put the wall clock alone wrong. Monotonic time never jumps, not even over a
-    restart: what it gained or lost by a fault stays. The wall clock is right again when no fault is
-    in force, as after a step by NTP.
+    Drift changes the rate of both clocks, so timeouts also fire early or late. Offset and strobe
+    affect only the wall clock. Monotonic time never jumps, even across a restart: time gained or
+    lost through a fault is kept. The wall clock is corrected when no fault is active, as after an
+    NTP step.
     """
 
     __slots__ = (
@@ -31,7 +31,7 @@ class FaultyClock:
     )
 
     def __init__(self, wall_offset_ns: int = 0, ppm: int = 0) -> None:
-        """Without any fault the wall clock is that far ahead of the other, and both run so fast."""
+        """Set the fault-free baseline: the wall clock's lead and the drift of both clocks."""
         self._own_offset_ns = self.wall_offset_ns = wall_offset_ns
         self._own_ppm = self.ppm = ppm
         self._true_ns = 0  # when the fault last changed
@@ -41,7 +41,7 @@ class FaultyClock:
         self._fault = ClockFault()
 
     def local_ns(self, true_ns: int) -> int:
-        """Return the monotonic reading at ``true_ns``, not before the last change."""
+        """Return the monotonic reading at ``true_ns``, which must not precede the last ``set``."""
         elapsed_ns = true_ns - self._true_ns
         if self.ppm:
             elapsed_ns += elapsed_ns * self.ppm // MILLION
@@ -59,7 +59,7 @@ class FaultyClock:
         return Instant(local_ns, wall_ns)
 
     def when(self, local_ns: int) -> int:
-        """Return the first true moment at which this clock shows ``local_ns`` or more."""
+        """Return the earliest true time at which the monotonic clock reads ``local_ns`` or more."""
         if not self.ppm:
             return self._true_ns + local_ns - self._local_ns
         true_ns = self._true_ns + (local_ns - self._local_ns) * MILLION // (MILLION + self.ppm)
@@ -68,13 +68,13 @@ class FaultyClock:
         return true_ns
 
     def set(self, true_ns: int, fault: ClockFault) -> None:
-        """Be wrong in this way from now on."""
+        """Replace the active fault from ``true_ns`` on."""
         self._gained_ns += (true_ns - self._true_ns) * self._fault.drift_ppm // MILLION
         self._local_ns = self.local_ns(true_ns)
         self._true_ns = true_ns
         self.wall_offset_ns += fault.offset_ns - self._fault.offset_ns
         if not fault.drift_ppm:
-            # The wall clock is put right; the gain of the monotonic one stays.
+            # Correct the wall clock; the monotonic clock keeps what it gained.
             self.wall_offset_ns = self._own_offset_ns + fault.offset_ns - self._gained_ns
         self.ppm = self._own_ppm + fault.drift_ppm
         self._strobe_ns = fault.strobe_ns

@@ -1,4 +1,4 @@
-"""What nodes tell, as plain values: the same in a history, in its file and on a live page."""
+"""Node events as plain values, shared by the history, its file and the live page."""
 
 from collections.abc import Callable
 from functools import cache
@@ -12,8 +12,9 @@ from replication.v1 import event_pb2
 def event_record(event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
     """Return an event's name and its fields as plain JSON values.
 
-    Write ids and dots become "client:sequence" and "actor:counter", enums lower-case words without
-    their prefix, messages objects. Fields at their default are kept: a reader need not know them.
+    Write ids and dots become "client:sequence" and "actor:counter", enums become lower-case names
+    without their prefix, and messages become objects. Fields with default values are kept, so a
+    reader need not know the defaults.
     """
     name = event.WhichOneof("kind")
     assert name is not None, "an event has a kind"
@@ -25,7 +26,7 @@ def _plain(message: Message) -> dict[str, Any]:
     for name, is_repeated, is_message, plain in _plain_fields(message.DESCRIPTOR):
         value = getattr(message, name)
         if is_repeated:
-            record[name] = [plain(each) for each in value]
+            record[name] = [plain(item) for item in value]
         elif is_message and not message.HasField(name):
             record[name] = None
         else:
@@ -35,10 +36,10 @@ def _plain(message: Message) -> dict[str, Any]:
 
 @cache
 def _plain_fields(descriptor: Any) -> list[tuple[str, bool, bool, Callable[[Any], Any]]]:
-    """Return the converter of each field, cached: descriptors are slow to ask."""
+    """Return the converter of each field, cached because descriptor access is slow."""
     return [
-        (each.name, each.is_repeated, each.message_type is not None, _plain_value(each))
-        for each in descriptor.fields
+        (field.name, field.is_repeated, field.message_type is not None, _plain_value(field))
+        for field in descriptor.fields
     ]
 
 
@@ -52,11 +53,11 @@ def _plain_value(descriptor: Any) -> Callable[[Any], Any]:
         return _plain
     if descriptor.enum_type is not None:
         prefix = descriptor.enum_type.values_by_number[0].name.removesuffix("UNSPECIFIED")
-        words = {
+        names = {
             number: value.name.removeprefix(prefix).lower()
             for number, value in descriptor.enum_type.values_by_number.items()
         }
-        return lambda value: words[value]
+        return lambda value: names[value]
     if descriptor.type == descriptor.TYPE_BYTES:
         return lambda value: value.decode(errors="replace")
     return lambda value: value

@@ -1,8 +1,8 @@
-"""Faults on messages, for each direction of a link: the same on real and virtual ones.
+"""Message faults for each direction of a link, in real and simulated runs.
 
-Delayed messages keep their own due times, so that many are in flight and a slow link is not also a
-narrow one; with jitter they overtake each other, as packets do. A narrow link is a queue: each
-message waits for those before it to be sent.
+Each delayed message has its own due time, so many can be in flight and latency does not limit
+bandwidth; with jitter they overtake each other, as packets do. A bandwidth limit is a queue: each
+message waits until the earlier ones are sent.
 """
 
 from collections.abc import Iterable
@@ -14,7 +14,7 @@ from typing import Any
 from replication.v1 import event_pb2
 
 DELAYED_MAX = 100_000  # per gate; beyond it a message counts as lost
-BACKLOG_NS_MAX = 2_000_000_000  # of a narrow link; what would wait longer finds its queue full
+BACKLOG_NS_MAX = 2_000_000_000  # of a throttled link; a message that would wait longer is dropped
 
 _AT_ONCE = (0,)
 _LOST = ()
@@ -22,7 +22,7 @@ _LOST = ()
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Fault:
-    """The fault on messages of one direction of one link."""
+    """The message fault on one direction of one link."""
 
     loss: float = 0.0  # probability, 0 to 1
     delay_ns: int = 0
@@ -33,23 +33,23 @@ class Fault:
     bytes_per_s: int = 0  # 0: no limit
 
 
-FIELDS = tuple(each.name for each in fields(Fault))
+FIELDS = tuple(field.name for field in fields(Fault))
 
 
 def joined(rules: Iterable[Any]) -> Fault:
-    """Return the joint fault of ``rules``, which have the fields of a Fault, and others.
+    """Return the combined fault of ``rules``, which have at least the fields of a Fault.
 
-    Chances to escape multiply, delays add up.
+    Probabilities combine as independent events; delays add up.
     """
-    found = list(rules)
+    faults = list(rules)
     return Fault(
-        loss=_any_of(each.loss for each in found),
-        delay_ns=sum(each.delay_ns for each in found),
-        jitter_ns=sum(each.jitter_ns for each in found),
-        duplicate=_any_of(each.duplicate for each in found),
-        reorder=_any_of(each.reorder for each in found),
-        hold_ns=max((each.hold_ns for each in found), default=0),
-        bytes_per_s=min((each.bytes_per_s for each in found if each.bytes_per_s), default=0),
+        loss=_any_of(fault.loss for fault in faults),
+        delay_ns=sum(fault.delay_ns for fault in faults),
+        jitter_ns=sum(fault.jitter_ns for fault in faults),
+        duplicate=_any_of(fault.duplicate for fault in faults),
+        reorder=_any_of(fault.reorder for fault in faults),
+        hold_ns=max((fault.hold_ns for fault in faults), default=0),
+        bytes_per_s=min((fault.bytes_per_s for fault in faults if fault.bytes_per_s), default=0),
     )
 
 
@@ -67,8 +67,8 @@ class Gate:
 
     def __init__(self, rng: Random) -> None:
         self._rng = rng
-        self._free_ns = 0  # when a narrow link has sent everything
-        self.fault: Fault | None = None  # None: nothing to decide, the way most messages go
+        self._free_ns = 0  # when a throttled link will have sent its backlog
+        self.fault: Fault | None = None  # None: no fault, the common case
         self.dropped = 0
         self.delayed = 0
         self.duplicated = 0
@@ -77,9 +77,9 @@ class Gate:
         self.in_flight = 0  # delayed and not yet due; the caller counts them
 
     def delay_ns(self) -> int | None:
-        """Return how much later the next message arrives, None when it is lost. Counts it.
+        """Return the next message's delay, or None if it is lost; update the counters.
 
-        For links on which messages are neither copied, nor held back, nor weighed: to clients.
+        Enough on its own for client links, which never duplicate, reorder or throttle.
         """
         fault = self.fault
         if fault is None:
@@ -95,7 +95,7 @@ class Gate:
         return delay_ns
 
     def delays_ns(self, size: int, now_ns: int) -> tuple[int, ...]:
-        """Return how late each copy of the next message arrives; none when it is lost. Counts."""
+        """Return the delay of each copy of the next message (empty if lost); update counters."""
         fault = self.fault
         if fault is None:
             return _AT_ONCE
@@ -110,31 +110,31 @@ class Gate:
             self._free_ns = free_ns
             self.throttled += 1
             delay_ns += free_ns - now_ns
-        chance = self._rng.random
-        if fault.reorder and chance() < fault.reorder:
+        random = self._rng.random
+        if fault.reorder and random() < fault.reorder:
             self.reordered += 1
-            delay_ns += int(chance() * fault.hold_ns)
-        if fault.duplicate and chance() < fault.duplicate:
+            delay_ns += int(random() * fault.hold_ns)
+        if fault.duplicate and random() < fault.duplicate:
             self.duplicated += 1
-            return (delay_ns, delay_ns + int(chance() * fault.hold_ns))
+            return (delay_ns, delay_ns + int(random() * fault.hold_ns))
         return (delay_ns,)
 
 
 def by_link(rules: Iterable[Any], *ends: str) -> dict[tuple[Any, ...], Fault]:
-    """Return the faults by the fields that name a link's ends; several of one link are joined."""
-    found: dict[tuple[Any, ...], list[object]] = {}
-    for each in rules:
-        found.setdefault(tuple(getattr(each, end) for end in ends), []).append(each)
-    return {link: joined(of_link) for link, of_link in found.items()}
+    """Group ``rules`` by the fields named in ``ends``; return each link's combined fault."""
+    grouped: dict[tuple[Any, ...], list[object]] = {}
+    for rule in rules:
+        grouped.setdefault(tuple(getattr(rule, end) for end in ends), []).append(rule)
+    return {link: joined(link_rules) for link, link_rules in grouped.items()}
 
 
 def problems(faults: Iterable[event_pb2.LinkFault]) -> list[str]:
-    found = []
-    for each in faults:
+    errors = []
+    for fault in faults:
         for name in ("loss", "duplicate", "reorder"):
-            share = getattr(each, name)
-            if not 0 <= share <= 1:
-                found.append(f"{name} of {each.peer} is {share}, expected 0 to 1")
-        if min(each.delay_ns, each.jitter_ns, each.hold_ns) < 0:
-            found.append(f"delay, jitter and hold of {each.peer} must not be negative")
-    return found
+            probability = getattr(fault, name)
+            if not 0 <= probability <= 1:
+                errors.append(f"{name} of {fault.peer} is {probability}, expected 0 to 1")
+        if min(fault.delay_ns, fault.jitter_ns, fault.hold_ns) < 0:
+            errors.append(f"delay, jitter and hold of {fault.peer} must not be negative")
+    return errors

@@ -1,5 +1,6 @@
-"""What messages are wrapped in: an event's details in the event, operations and their results in
-whatever carries them between clients and nodes (``Pipeline``), and from one node to another.
+"""Protobuf envelopes for events, and for operations and their results.
+
+Operations and results travel between clients and nodes (``Pipeline``) and from node to node.
 """
 
 from typing import Any, Final, Protocol
@@ -24,13 +25,13 @@ FIELDS: Final[dict[type[Message], str]] = {
 }
 
 _EVENTS: Final[dict[Any, str]] = {
-    each.message_type: each.name
-    for each in event_pb2.Event.DESCRIPTOR.oneofs_by_name["kind"].fields
+    field.message_type: field.name
+    for field in event_pb2.Event.DESCRIPTOR.oneofs_by_name["kind"].fields
 }
 
 
 def event_of(happened: Message) -> event_pb2.Event:
-    """Return the event of what has happened, a ``PeerTrusted`` for instance."""
+    """Wrap an event payload, such as a ``PeerTrusted``, in an ``Event``."""
     fields: dict[str, Any] = {_EVENTS[happened.DESCRIPTOR]: happened}
     return event_pb2.Event(**fields)
 

@@ -62,14 +62,14 @@ def key_progress(
     key: str, siblings: Siblings, replicas: Sequence[NodeId], lww: bool
 ) -> KeyProgress:
     """Return the progress of a node that stores ``siblings`` for ``key``."""
-    timestamp_ns, named = 0, None
+    timestamp_ns, only_version = 0, None
     if len(siblings.versions) == 1:
         (((actor, counter), version),) = siblings.versions.items()
         write_id = version.write_id
-        named = f"{write_id.client_id}:{write_id.sequence}", actor, counter
+        only_version = f"{write_id.client_id}:{write_id.sequence}", actor, counter
         timestamp_ns = version.timestamp_ns if lww else 0
     vector = siblings.vector
-    return KeyProgress(replicas, key, vector.tops, vector.holes, timestamp_ns, named)
+    return KeyProgress(replicas, key, vector.tops, vector.holes, timestamp_ns, only_version)
 
 
 _KINDS: Mapping[str, type[Progress]] = {"log": LogProgress, "key": KeyProgress}

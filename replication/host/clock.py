@@ -1,4 +1,4 @@
-"""The clocks that a core is shown: those of the machine, unless they are wrong on purpose."""
+"""The clocks that a core sees: the machine's own, unless a clock fault is injected."""
 
 import time
 
@@ -9,13 +9,13 @@ DRIFT_PPM_MAX = 200_000
 
 
 class NodeClock:
-    """Belongs to the loop's thread."""
+    """A node's clocks. Use only on the event loop's thread."""
 
     __slots__ = ("_clock", "_right")
 
     def __init__(self) -> None:
         self._clock = FaultyClock()
-        self._right = True  # both clocks are the machine's: the way most readings go
+        self._right = True  # both clocks equal the machine's: the fast path
 
     def true_ns(self) -> int:
         """Return the machine's monotonic time, which all nodes and the runner share."""
@@ -30,12 +30,12 @@ class NodeClock:
         return Instant(shown.monotonic_ns, time.time_ns() + shown.wall_ns - true_ns)
 
     def wall_error_ns(self) -> int:
-        """Return by how much the wall clock is ahead right now; negative: behind."""
+        """Return how far the wall clock is ahead right now; negative if it is behind."""
         true_ns = time.monotonic_ns()
         return self._clock.instant(true_ns).wall_ns - true_ns
 
     def delay_ns(self, until_ns: int) -> int:
-        """Return how long it takes until the monotonic clock shows ``until_ns``; 0 if it does."""
+        """Return the true time until the monotonic clock reads ``until_ns``; 0 if already past."""
         return max(0, self._clock.when(until_ns) - time.monotonic_ns())
 
     def set(self, fault: ClockFault) -> None:
@@ -45,9 +45,9 @@ class NodeClock:
 
 
 def problems(fault: ClockFault) -> list[str]:
-    found = []
+    errors = []
     if abs(fault.drift_ppm) > DRIFT_PPM_MAX:
-        found.append(f"drift_ppm is {fault.drift_ppm}, expected at most {DRIFT_PPM_MAX}")
+        errors.append(f"drift_ppm is {fault.drift_ppm}, expected at most {DRIFT_PPM_MAX}")
     if fault.strobe_ns < 0:
-        found.append("strobe must not be negative")
-    return found
+        errors.append("strobe must not be negative")
+    return errors

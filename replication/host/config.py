@@ -1,4 +1,4 @@
-"""What a node process is told, and what it says when it serves. Imports nothing heavy.
+"""Configuration of a node process and its contract with the launcher. No heavy imports.
 
 How a launcher starts a node
     ``python -m replication.host CONFIG.json``, where the file holds ``NodeConfig.to_json()``; or by
@@ -12,13 +12,13 @@ How a launcher starts a node
     stderr  The node's log, one ``key=value`` line per transition. The launcher keeps it.
 
     The launcher may hold each port with a socket that is bound with SO_REUSEPORT and never listens:
-    the node binds beside it, and connections are refused while the node is down.
+    the node binds the same port, and connections are refused while the node is down.
 
-How it ends
+How a node exits
     SIGTERM: refuses new operations, finishes those in flight for at most 300 ms, syncs its store,
     exits with 0 within half a second. The other exit codes are the ``EXIT_`` constants.
 
-The types of a configuration are checked here too, against files written by hand or by another
+Configuration types are checked here too, because a file may be written by hand or by another
 release.
 """
 
@@ -36,7 +36,7 @@ if TYPE_CHECKING:
 
 
 def build_settings(backend: "Backend", values: Mapping[str, Any], members: int) -> Any:
-    """Return a backend's frozen settings; raise ConfigError with everything that is wrong."""
+    """Return a backend's frozen settings; raise ConfigError listing every problem."""
     try:
         settings = build(backend.settings_type, values, backend.name)
         problems = tuple(settings.problems(members))
@@ -48,18 +48,18 @@ def build_settings(backend: "Backend", values: Mapping[str, Any], members: int) 
 
 
 def build(kind: Any, values: Mapping[str, Any], owner: str) -> Any:
-    """Return the dataclass with these values; raise ConfigError with everything that is wrong."""
+    """Return the dataclass ``kind`` with these values; raise ConfigError listing every problem."""
     hints = get_type_hints(kind)
-    known = {each.name: each for each in fields(kind)}
+    known = {spec.name: spec for spec in fields(kind)}
     problems = [f"{name} is not a setting of {owner}" for name in sorted(values.keys() - known)]
     resolved: dict[str, Any] = {}
-    for name, each in known.items():
+    for name, spec in known.items():
         if name in values:
             try:
                 resolved[name] = _resolve(hints[name], values[name])
             except ValueError as error:
                 problems.append(f"{name}: {error}")
-        elif each.default is MISSING and each.default_factory is MISSING:
+        elif spec.default is MISSING and spec.default_factory is MISSING:
             problems.append(f"{name} is missing")
     if problems:
         raise ConfigError(problems)
@@ -67,13 +67,13 @@ def build(kind: Any, values: Mapping[str, Any], owner: str) -> Any:
 
 
 def _resolve(hint: Any, value: Any) -> Any:
-    """Return ``value`` as the type of the field; raise ValueError when it is of another."""
+    """Return ``value`` as the field's type; raise ValueError if it has another type."""
     hints = get_args(hint) if get_origin(hint) in (Union, UnionType) else (hint,)
-    kinds = [get_origin(each) or each for each in hints]
+    kinds = [get_origin(member) or member for member in hints]
     for kind in kinds:
         if issubclass(kind, StrEnum) and isinstance(value, str):
             return kind(value)
-        # bool is an int to isinstance, and `seed: true` is surely a mistake.
+        # bool is an int to isinstance, but `seed: true` is surely an error.
         if isinstance(value, kind) and isinstance(value, bool) == (kind is bool):
             return value
         if kind is float and type(value) is int:
@@ -96,13 +96,13 @@ MESSAGE_BYTES_MAX = 32 * 1024 * 1024
 
 CONFIG_FILE = "config.json"
 STORE_FILE = "store.log"
-MADE_FILE = "store.made"  # beside it: remembers that there was one
+MADE_FILE = "store.made"  # marker next to the store: records that a store was created
 EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
 
 ZYGOTE_MESSAGE_MAX = 256  # bytes of one message between a launcher and a zygote
 
-SYNC_ALWAYS = "always"  # a write is synced to disk before anything that depends on it leaves
+SYNC_ALWAYS = "always"  # a write is synced to disk before any dependent effect is performed
 SYNC_OFF = "off"  # it is only handed to the operating system: survives kill -9, not power loss
 
 _READY = "READY"
@@ -110,24 +110,24 @@ _READY = "READY"
 
 @dataclass(frozen=True, slots=True)
 class NodeConfig:
-    """One node of one cluster."""
+    """The configuration of one node."""
 
     node: str
     address: str  # host:port where this node serves clients; it listens to peers on the same host
     addresses: Mapping[str, str]  # where the nodes find each other, this one and spares included
     backend: str  # package.module:attribute; a registered name would cost a scan at start-up
     folder: str  # exists; holds the store and the events of this node alone
-    secret: str  # demanded by ControlService and of peers
+    secret: str  # required from ControlService callers and from peers
     settings: Mapping[str, Any] = field(default_factory=dict)  # of the backend, resolved
     sync: str = SYNC_ALWAYS
     seed: int = 0
-    spares: list[str] = field(default_factory=list)  # the nodes that are no members at the start
-    probes: bool = False  # tell how long messages take (``probes``)
+    spares: list[str] = field(default_factory=list)  # nodes that are not initial members
+    probes: bool = False  # send probes that measure message latency
     progress: bool = False  # record replication progress in PROGRESS_FILE
 
     @property
     def members(self) -> tuple[str, ...]:
-        """Return the members at the start, in order of name."""
+        """Return the initial members, sorted by name."""
         return tuple(sorted(name for name in self.addresses if name not in self.spares))
 
     @property
@@ -145,7 +145,7 @@ class NodeConfig:
 
     @classmethod
     def from_json(cls, text: str) -> "NodeConfig":
-        """Parse and check a configuration file; raise ConfigError with all that is wrong."""
+        """Parse and check a configuration file; raise ConfigError listing every problem."""
         try:
             values = json.loads(text)
         except ValueError as error:
@@ -159,7 +159,7 @@ class NodeConfig:
         return config
 
     def problems(self) -> Iterator[str]:
-        """Yield what contradicts itself or means nothing."""
+        """Yield a message for each inconsistent or invalid value."""
         for name in (self.node, *self.spares):
             if name not in self.addresses:
                 yield f"addresses has no address of {name!r}"
@@ -181,11 +181,11 @@ def host_and_port(address: str) -> tuple[str, int]:
 
 
 def ready_line(node: str, address: str) -> str:
-    """Return what a node prints, line end included, once it serves at ``address``."""
+    """Return the line, with its newline, that a node prints once it serves at ``address``."""
     return f"{_READY} {node} {address}\n"
 
 
 def parse_ready_line(line: str) -> tuple[str, str] | None:
     """Return the node and the address of a readiness line; None when it is something else."""
-    words = line.split()
-    return (words[1], words[2]) if len(words) == 3 and words[0] == _READY else None
+    parts = line.split()
+    return (parts[1], parts[2]) if len(parts) == 3 and parts[0] == _READY else None

@@ -1,9 +1,9 @@
-"""Performing effects in order, many persists to one sync (group commit).
+"""Performs a core's effects in order, with many persists per sync (group commit).
 
-The rule (duty 1 of ``replication.protocol``): effects leave in the order in which the core listed
-them, call after call, and none leaves before the persists in front of it are durable. So an effect
-behind an unsynced persist waits in line, and so does every later one; a sync that ends releases the
-line up to what it covered. While one sync is in flight everything else gathers for the next.
+The rule (duty 1 of ``replication.protocol``): effects are performed in the order in which the core
+listed them, across calls, and none before the persists that precede it are durable. So an effect
+after an unsynced persist is queued, as is every later one; a completed sync releases the queue up
+to the last batch it covered. While one sync is in flight, new writes accumulate for the next.
 """
 
 import asyncio
@@ -24,16 +24,16 @@ InLine: TypeAlias = Send | Reply | Observe | Callable[[], None]
 
 
 class Performer:
-    """Performs the effects of one core. Lives on the thread that owns it."""
+    """Performs the effects of one core, on the thread that owns the core."""
 
     def __init__(self, store: Store, outlet: "HostNode", syncer: "DiskThread | None") -> None:
-        """``outlet`` takes what leaves. Without a ``syncer`` a write is enough."""
+        """``outlet`` gets released effects. Without a ``syncer``, a write counts as durable."""
         self._store = store
         self._outlet = outlet
         self._syncer = syncer
         self._appended = 0  # the last batch handed to the store
-        self._durable = 0  # the last batch that may be relied on
-        # What waits, each with the batch it waits for.
+        self._durable = 0  # the last batch that counts as durable
+        # Queued effects, each with the number of the batch it waits for.
         self._waiting: deque[tuple[int, InLine]] = deque()
         self._syncing = False
         self._sync_begin_ns = 0
@@ -41,14 +41,14 @@ class Performer:
         self.persists = 0
 
     def perform(self, effects: Sequence[Effect]) -> None:
-        """Perform what may be performed now and queue the rest; ``commit`` must follow."""
+        """Perform the effects that need not wait and queue the rest; ``commit`` must follow."""
         for effect in effects:
             if isinstance(effect, Persist):
                 self._appended = self._store.append(effect.writes)
                 self.persists += 1
                 continue
             if isinstance(effect, Observe):
-                # When the core decided, however long it waits in line.
+                # Timestamp the core's decision, however long the event is then queued.
                 effect.event.monotonic_ns = monotonic_ns()
             if self._appended > self._durable:
                 self._waiting.append((self._appended, effect))
@@ -56,14 +56,14 @@ class Performer:
                 self._leave(effect)
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Call when what the core sends now would leave."""
+        """Run ``call`` once all writes appended so far are durable, in order with the effects."""
         if self._appended > self._durable:
             self._waiting.append((self._appended, call))
         else:
             call()
 
     def commit(self) -> None:
-        """Begin to make durable what was appended since, unless a sync is in flight already."""
+        """Start a sync of the newly appended batches, unless one is already in flight."""
         if self._appended == self._durable:
             return
         if self._syncer is None:
@@ -75,7 +75,7 @@ class Performer:
             self._syncer.request()
 
     def synced(self, sequence: int) -> None:
-        """Release what waited for batches up to ``sequence``, and sync what came meanwhile."""
+        """Release the effects that waited for batches up to ``sequence``; sync newer batches."""
         self._syncing = False
         self._durable = sequence
         self.last_sync = self._sync_begin_ns, monotonic_ns()
@@ -120,7 +120,7 @@ class DiskThread:
         synced: Callable[[int], None],
         failed: Callable[[BaseException], None],
     ) -> None:
-        """Begin; ``synced`` and ``failed`` are called on ``loop``."""
+        """Start the thread; ``synced`` and ``failed`` are called on ``loop``."""
         self._store = store
         self._loop = loop
         self._synced = synced
@@ -136,11 +136,11 @@ class DiskThread:
         self._requests.put(_SYNC)
 
     def compact(self) -> None:
-        """Carry the compaction that the store has begun to its end, syncs going first."""
+        """Finish the compaction that the store has begun; syncs take priority."""
         self._requests.put(_COMPACT)
 
     def stop(self) -> None:
-        """End the thread after what it was asked before; a compaction is left unfinished."""
+        """Stop the thread after its pending requests; a compaction is left unfinished."""
         self._requests.put(_STOP)
         self._thread.join()
 

@@ -1,4 +1,4 @@
-"""A node does not outlive its launcher."""
+"""Ensures that a node process does not outlive its launcher."""
 
 import asyncio
 import os
@@ -26,14 +26,14 @@ def die_with_launcher() -> None:
     if libc.prctl(_PR_SET_PDEATHSIG, signal.SIGKILL, 0, 0, 0) != 0:
         raise OSError(ctypes.get_errno(), "prctl(PR_SET_PDEATHSIG)")
     if os.getppid() != launcher:
-        # It died before the kernel was told. (Had it died earlier still, stdin is at its end.)
+        # The launcher died before prctl. (If it died even earlier, stdin is at end of file.)
         os.kill(os.getpid(), signal.SIGKILL)
 
 
 def watch_stdin(loop: asyncio.AbstractEventLoop, ended: Callable[[], None]) -> None:
-    """Call ``ended`` once when stdin, a pipe from the launcher, comes to its end.
+    """Call ``ended`` once when stdin, a pipe from the launcher, reaches end of file.
 
-    Raises ConfigError when stdin is no pipe: then nothing would ever be noticed.
+    Raises ConfigError if stdin is not a pipe: the launcher's exit would go unnoticed.
     """
     descriptor = sys.stdin.fileno() if sys.stdin is not None else -1
     mode = os.fstat(descriptor).st_mode if descriptor >= 0 else 0

@@ -1,10 +1,10 @@
-"""Connections to the peers: one frame outstanding, everything that queues up meanwhile in the next.
+"""Peer connections: one frame is in flight, and messages queued meanwhile form the next.
 
-``protos/replication/v1/peer.proto`` says what goes over them.
+``protos/replication/v1/peer.proto`` defines the wire format.
 
-A link never blocks the node and never keeps a message for long: what the peer does not take in time
-is dropped and counted, as the protocols allow. It never gives up either: a peer that comes back is
-found again within about a tenth of a second.
+A link never blocks the node and never keeps a message for long: messages that the peer does not
+accept in time are dropped and counted, as the protocols allow. It retries forever: a peer that
+comes back is reconnected within about a tenth of a second.
 """
 
 import asyncio
@@ -28,35 +28,35 @@ from replication.v1 import control_pb2, peer_pb2
 
 log = logging.getLogger("replication.host")
 
-FRAME_BYTES = 1024 * 1024  # a frame is closed when it holds as much; one larger message goes alone
-HELLO_BYTES_MAX = 1024  # all that a stranger can make a node keep
+FRAME_BYTES = 1024 * 1024  # size limit of a frame; a larger message is sent alone
+HELLO_BYTES_MAX = 1024  # frame size limit before authentication
 QUEUE_BYTES_MAX = 16 * 1024 * 1024
-HELLO_SECONDS = 5.0  # a peer says at once who it is; others are hung up on
+HELLO_SECONDS = 5.0  # a connection that sends no hello within this time is closed
 PROBES_MAX = 10_000
-PROBE_INTERVAL_S = 0.02  # between two of one node, on average
+PROBE_INTERVAL_S = 0.02  # mean interval between a node's probes
 RETRY_SECONDS = 0.08  # between attempts to connect
 CONNECT_TIMEOUT_SECONDS = 1.0
 STALL_SECONDS = 0.5  # without an answer for this long the peer counts as unreachable
-VANISHED_MS = 20_000  # without a word of its machine for this long the peer is called again
+VANISHED_MS = 20_000  # TCP_USER_TIMEOUT: reconnect if the peer's machine is silent this long
 
 _T = TypeVar("_T")
-Receive = Callable[[str, Message], None]  # the sender and what it said
+Receive = Callable[[str, Message], None]  # called with the sender and its message
 
 
 class _Connection(asyncio.Protocol):
-    """One end of a connection: takes apart what comes into frames."""
+    """One end of a connection: splits the byte stream into length-prefixed frames."""
 
     transport: asyncio.Transport
 
     def __init__(self, take: Callable[[bytes], None]) -> None:
-        """``take`` gets each frame; it raises DecodeError or ConnectionError to hang up."""
+        """``take`` gets each frame; it raises DecodeError or ConnectionError to disconnect."""
         self.take = take
         self.bytes_max = HELLO_BYTES_MAX  # of a frame
-        self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # and why
+        self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
         self._data = bytearray()
 
     def connection_made(self, transport: asyncio.BaseTransport) -> None:
-        self.transport = transport  # type: ignore[assignment]  # uvloop's is of no class of asyncio
+        self.transport = transport  # type: ignore[assignment]  # uvloop's is no asyncio subclass
 
     def connection_lost(self, error: Exception | None) -> None:
         self.end(str(error or "the peer ended the connection"))
@@ -67,8 +67,8 @@ class _Connection(asyncio.Protocol):
             while len(self._data) >= 4 and not self.ended.done():
                 size = int.from_bytes(self._data[:4], "big")
                 if size > self.bytes_max:
-                    words = f"a frame of {size} bytes, at most {self.bytes_max} are taken"
-                    raise ConnectionError(words)
+                    reason = f"a frame of {size} bytes, at most {self.bytes_max} are taken"
+                    raise ConnectionError(reason)
                 if len(self._data) < 4 + size:
                     break
                 frame = bytes(self._data[4 : 4 + size])
@@ -89,7 +89,7 @@ class _Connection(asyncio.Protocol):
 
 
 class Incoming(_Connection):
-    """A peer has called: it shows the secret, and then its link gets what it says."""
+    """An inbound connection: checks the peer's secret, then passes its frames to its link."""
 
     def __init__(self, links: Mapping[str, "Link"], secret: str) -> None:
         super().__init__(self._take_hello)
@@ -117,7 +117,7 @@ class Incoming(_Connection):
         self.write(b"")
 
     def end(self, reason: str) -> None:
-        """Tell the peer why, if it is still there, and hang up."""
+        """Send the reason to the peer, if it is still connected, and close the connection."""
         self._hurry.cancel()
         super().end(reason)
         if not self.transport.is_closing():
@@ -126,7 +126,7 @@ class Incoming(_Connection):
 
 
 class Link:
-    """Everything between this node and one peer, both directions' faults and counters included."""
+    """The link to one peer: connections, faults and counters for both directions."""
 
     def __init__(
         self,
@@ -139,24 +139,24 @@ class Link:
     ) -> None:
         """Make the link; ``start`` connects it. ``parse`` raises DecodeError."""
         self.peer = peer
-        self.connected = False  # the peer takes messages, as far as this node knows
+        self.connected = False  # the peer accepts messages, as far as this node knows
         self._hello = peer_pb2.Hello(sender=node, secret=secret)
         self._address = address
         self._parse = parse
         self._receive: Receive = lambda _sender, _message: None
-        self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest of the peer
+        self.probes: deque[peer_pb2.Probe] = deque(maxlen=PROBES_MAX)  # the latest received
         self.outbound = Gate(rng)
         self.inbound = Gate(rng)
         self._queue: list[bytes] = []
         self._queued_bytes = 0
         self._own_probes: list[peer_pb2.Probe] = []  # go with the next frame
-        self._wanted = asyncio.Event()  # there was something to send
+        self._wanted = asyncio.Event()  # set once there is something to send
         self._incoming: Incoming | None = None
         self._outgoing: _Connection | None = None
-        self._frame: list[bytes] = []  # sent and not answered yet
-        self._free = False  # the peer has answered everything
-        self._patience: asyncio.TimerHandle | None = None  # with the answer
-        self._planned = False  # the next frame
+        self._frame: list[bytes] = []  # sent and not yet acknowledged
+        self._free = False  # the peer has acknowledged every frame
+        self._patience: asyncio.TimerHandle | None = None  # acknowledgement timeout
+        self._planned = False  # the next frame is scheduled
         self._unreachable = False  # messages are dropped at once
         self._task: asyncio.Task[None] | None = None
         self.messages_sent = 0
@@ -170,7 +170,7 @@ class Link:
     ) -> None:
         """Connect (``at_once``, or with the first message), and stay connected, until ``stop``.
 
-        ``receive`` takes what the peer says, ``failed`` hears of a bug in here.
+        ``receive`` gets the peer's messages; ``failed`` gets any unexpected error of the link.
         """
         self._receive = receive
 
@@ -190,7 +190,7 @@ class Link:
                 await self._task
 
     def called(self, incoming: Incoming) -> None:
-        """The peer has connected. It has one connection at a time: the one before is dead."""
+        """Register the peer's new inbound connection and abort its previous one."""
         if self._incoming is not None:
             self._incoming.transport.abort()
         self._incoming = incoming
@@ -203,7 +203,7 @@ class Link:
             _pass(self.outbound, self._enqueue, message, len(message))
 
     def send_probe(self, probe: peer_pb2.Probe) -> None:
-        """Send a probe with the next frame, after what lies between the regions of the nodes."""
+        """Send a probe with the next frame, after the link's fixed delay (between regions)."""
         distance_ns = 0 if self.outbound.fault is None else self.outbound.fault.delay_ns
         if distance_ns:
             asyncio.get_running_loop().call_later(distance_ns / 1e9, self._enqueue_probe, probe)
@@ -211,12 +211,12 @@ class Link:
             self._enqueue_probe(probe)
 
     def take(self, messages: Iterable[bytes], probes: Iterable[peer_pb2.Probe] = ()) -> None:
-        """Hand on what came from the peer, as far as the fault lets it through.
+        """Deliver the peer's messages, subject to the inbound fault.
 
-        Raises DecodeError when one is no message of this backend; those before it were taken.
+        Raises DecodeError on a message that is not this backend's; earlier ones stay delivered.
         """
         for probe in probes:
-            # Once the loop has done what waited before it.
+            # Timestamp the probe after the callbacks already queued on the event loop.
             asyncio.get_running_loop().call_soon(self._probed, probe)
         for data in messages:
             message = self._parse(data)
@@ -227,10 +227,10 @@ class Link:
                 _pass(self.inbound, partial(self._receive, self.peer), message, len(data))
 
     def set_faults(self, outbound: Fault | None, inbound: Fault | None) -> None:
-        """Put other faults, or none, in force from the next message on.
+        """Replace the link's faults, from the next message on; None means no fault.
 
-        A cut also takes what waits for the next frame. Messages that an earlier fault delays still
-        arrive when they are due.
+        A partition (total outbound loss) also drops the messages queued for the next frame.
+        Messages delayed by an earlier fault still arrive when they are due.
         """
         self.outbound.fault = outbound
         self.inbound.fault = inbound
@@ -270,7 +270,7 @@ class Link:
             self._plan_frame()
 
     def _plan_frame(self) -> None:
-        """Send a frame once this turn has said everything, or when the one before is answered."""
+        """Send a frame after this turn, or when the previous frame is acknowledged."""
         self._wanted.set()
         if self._free and not self._planned:
             self._planned = True
@@ -282,7 +282,7 @@ class Link:
         self._queued_bytes = 0
 
     def _next_frame(self) -> list[bytes]:
-        """Take from the queue what goes into the next frame; without messages it has probes."""
+        """Dequeue the messages of the next frame; empty if the frame carries only probes."""
         if self._queued_bytes <= FRAME_BYTES:
             frame = self._queue
             self._queue = []
@@ -339,7 +339,7 @@ class Link:
             self._ask(peer_pb2.Batch(messages=self._frame, probes=probes))
 
     def _take_answer(self, refusal: bytes) -> None:
-        """The peer has taken the hello, or the last frame, or says why not."""
+        """Handle the peer's reply to the hello or the last frame: empty, or an error message."""
         if refusal:
             raise ConnectionError(refusal.decode(errors="replace"))
         assert self._patience is not None
@@ -373,17 +373,17 @@ class Link:
             log.info("link=%s peer=%s detail=%r", state, self.peer, reason)
         self._unreachable = True
         self.connected = False
-        # What has queued up is stale by then.
+        # Queued messages would be stale by then.
         self.queue_dropped += len(self._queue)
         self._clear()
 
 
 async def send_probes(performer: Performer, links: Sequence[Link]) -> None:
-    """Send a probe now and then to some peer, until cancelled (``replication.history.delays``).
+    """Send probes to random peers until cancelled (see ``replication.history.delays``).
 
-    A probe waits where a message of the core would: behind writes that are not durable, for its
-    frame, on the connection, for the loop of its receiver. So nothing is done per message or per
-    operation to measure them. The clock is the machine's own, whatever the core is shown.
+    A probe waits wherever a core's message would: for unsynced writes, for its frame, on the
+    connection, and for the receiver's event loop. So measuring these delays costs nothing per
+    message or operation. Probes use the machine's clock and ignore clock faults.
     """
     rng = Random()
     while links:
@@ -401,14 +401,14 @@ def _send(link: Link, probe: peer_pb2.Probe) -> None:
 
 
 def _pass(gate: Gate, accept: Callable[[_T], None], message: _T, size: int) -> None:
-    """Apply the gate's fault: hand on each copy that it lets through, now or at its due time."""
+    """Apply the gate's fault: deliver each surviving copy, now or at its due time."""
     now_ns = time.monotonic_ns()  # the clock of the loop
     for delay_ns in gate.delays_ns(size, now_ns):
         if delay_ns == 0:
             accept(message)
         else:
             gate.in_flight += 1
-            # Due by the same look at the clock: what waits for its turn is not to overtake.
+            # Use the gate's clock reading, so that throttled messages stay in order.
             due_s = (now_ns + delay_ns) / 1e9
             asyncio.get_running_loop().call_at(due_s, _arrive, gate, accept, message)
 

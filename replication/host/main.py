@@ -1,4 +1,4 @@
-"""The life of a node process: configuration, start, signals, end (``config`` has the protocol)."""
+"""Node process lifecycle: configuration, start-up, signals and shutdown (see ``config``)."""
 
 import asyncio
 import gc
@@ -27,7 +27,7 @@ log = logging.getLogger("replication.host")
 
 
 def main(config_path: str) -> int:
-    """Run the node that the file describes until it is told to stop; return its exit code."""
+    """Run the node that the file describes until it is stopped; return its exit code."""
     try:
         config = NodeConfig.from_json(Path(config_path).read_text())
     except (OSError, ConfigError) as error:
@@ -45,13 +45,13 @@ async def _serve(config: NodeConfig) -> int:
     from replication.host.process import HostProcess
 
     loop = asyncio.get_running_loop()
-    told: asyncio.Future[str] = loop.create_future()
+    stop_reason: asyncio.Future[str] = loop.create_future()
 
     def tell(reason: str) -> None:
-        if not told.done():
-            told.set_result(reason)
+        if not stop_reason.done():
+            stop_reason.set_result(reason)
 
-    # Before anything is started: a SIGTERM during start-up is a clean end too.
+    # Installed first, so that a SIGTERM during start-up also exits cleanly.
     for number in (signal.SIGTERM, signal.SIGINT):
         loop.add_signal_handler(number, tell, number.name)
     watch_stdin(loop, lambda: tell("the launcher is gone"))
@@ -62,29 +62,29 @@ async def _serve(config: NodeConfig) -> int:
     if not failed.done():
         sys.stdout.write(ready_line(config.node, config.address))
         sys.stdout.flush()
-    await asyncio.wait((told, failed), return_when=asyncio.FIRST_COMPLETED)
+    await asyncio.wait((stop_reason, failed), return_when=asyncio.FIRST_COMPLETED)
     if failed.done():
         code = _log_end(failed.result())
         await process.stop(f"failed: {failed.result()!r}")
         return code
-    await process.stop(told.result())
+    await process.stop(stop_reason.result())
     # Something may have gone wrong while stopping, the last sync for instance.
     return _log_end(failed.result()) if failed.done() else EXIT_OK
 
 
 def _spare_the_collector() -> None:
-    """Keep the garbage collector from walking through all that a node holds, again and again.
+    """Keep the garbage collector from repeatedly scanning all of a node's data.
 
-    A node's data is freed by reference counts; only what the libraries leave behind has cycles, and
-    that dies young. Full collections cost a fifth of the CPU of a loaded node and stop it for up to
-    0.1 s per 100,000 objects, which a cluster takes for a slow network.
+    A node's data is freed by reference counting; only library garbage has cycles, and it is
+    short-lived. Full collections cost a fifth of a loaded node's CPU and pause it for up to 0.1 s
+    per 100,000 objects, which looks like a slow network to the cluster.
     """
     gc.freeze()
     gc.set_threshold(2_000, 5, 1_000)
 
 
 def _log_end(error: BaseException) -> int:
-    """Say in one line (a bug: with its traceback) why the node ends; return the exit code."""
+    """Log why the node exits, with a traceback if unexpected; return the exit code."""
     match error:
         case ConfigError():
             for problem in error.problems:
@@ -102,12 +102,15 @@ def _log_end(error: BaseException) -> int:
 
 
 def _log_to_stderr(node: str) -> None:
-    line = logging.Formatter(f"%(asctime)s level=%(levelname)s node={node} %(message)s")
-    line.converter = time.gmtime
-    line.default_time_format, line.default_msec_format = "time=%Y-%m-%dT%H:%M:%S", "%s.%03dZ"
+    formatter = logging.Formatter(f"%(asctime)s level=%(levelname)s node={node} %(message)s")
+    formatter.converter = time.gmtime
+    formatter.default_time_format, formatter.default_msec_format = (
+        "time=%Y-%m-%dT%H:%M:%S",
+        "%s.%03dZ",
+    )
     handler = logging.StreamHandler(sys.stderr)
-    handler.setFormatter(line)
-    # The root too: what grpc and asyncio have to say belongs into the same log.
+    handler.setFormatter(formatter)
+    # Configure the root logger, so that grpc and asyncio write to the same log.
     logging.basicConfig(level=logging.WARNING, handlers=[handler])
     log.setLevel(logging.INFO)
 

@@ -1,8 +1,8 @@
-"""The owner of a core: the only place that calls it, one turn at a time.
+"""The owner of a core: the only code that calls it, one turn at a time.
 
-Whatever arrives (messages of peers, operations of clients, the time) waits in a bounded inbox until
-the next turn, which takes all of it. Peers and clients have separate bounds, so that a flood of
-operations cannot crowd out the heartbeats that keep a cluster together.
+Inputs (peer messages, client operations) wait in a bounded inbox until the next turn, which
+processes all of them. Peers and clients have separate bounds, so that a flood of operations cannot
+crowd out the cluster's heartbeats.
 """
 
 import asyncio
@@ -38,13 +38,13 @@ from replication.v1 import event_pb2
 
 log = logging.getLogger("replication.host")
 
-REQUESTS_MAX = 8192  # accepted and not yet answered: for the memory; see admission for the time
-# Messages of peers that wait for the next turn, and effects that wait for the disk; beyond it
-# messages are dropped. Without the second half a stalled disk would fill the memory.
+REQUESTS_MAX = 8192  # accepted and not yet answered; bounds memory (admission bounds the wait)
+# Limit on peer messages waiting for the next turn plus effects waiting for the disk; beyond it
+# messages are dropped. Effects count because a stalled disk would otherwise exhaust memory.
 MESSAGES_MAX = 16384
 CHECK_SECONDS = 0.2  # between checks of the status and of the store's size
 
-# Transitions of the node. What concerns one key is for the history, not for the log.
+# State transitions of the node. Per-key events go to the history, not to the log.
 _LOGGED = frozenset(
     (
         *("node_started", "role_changed", "log_truncated", "peer_suspected", "peer_trusted"),
@@ -55,7 +55,7 @@ _LOGGED = frozenset(
 
 
 class EventLog:
-    """What one node's core observed, in ``events.jsonl``; earlier lives of the node stay in it.
+    """Appends a node's events to ``events.jsonl``; earlier events stay across restarts.
 
     One line is one event:
     ``{"t": 123, "node": "n1", "event": "role_changed", "role": "leader", "term": 7, ...}``, where
@@ -69,7 +69,7 @@ class EventLog:
         self._fd = os.open(path, flags, 0o644)
 
     def add(self, event: event_pb2.Event) -> tuple[str, dict[str, Any]]:
-        """Write down an event whose time is filled in and return its name and fields.
+        """Append an event that already has its timestamp; return its name and fields.
 
         Once this returns, kill -9 does not lose it.
         """
@@ -104,7 +104,7 @@ class HostNode:
         progress: ProgressLog | None = None,
     ) -> None:
         """Take a core that was not started yet; ``start`` must be called on a running loop."""
-        self.core = core  # others only look at it
+        self.core = core  # read-only for other classes
         self.store = store
         self.links = links
         self._events = events
@@ -112,11 +112,11 @@ class HostNode:
         self.clock = NodeClock()
         self._loop = asyncio.get_running_loop()
         self._messages: list[tuple[NodeId, Message]] = []
-        self._submitted: list[tuple[RequestId, Request, int]] = []  # and since when each waits
+        self._submitted: list[tuple[RequestId, Request, int]] = []  # with the start of the wait
         self._sinks: dict[RequestId, tuple[AnswerSink, int]] = {}
         self._next_id: RequestId = 1
         self._turn_due = False
-        self._dropping = False  # messages, since the disk was last idle
+        self._dropping = False  # messages were dropped since the disk was last idle
         self._halted = False
         self._timer: asyncio.TimerHandle | None = None
         self._timer_ns = 0  # when the armed timer fires
@@ -142,7 +142,7 @@ class HostNode:
         return len(self._sinks)
 
     def start(self, started: event_pb2.Event) -> None:
-        """Begin with what the store holds; ``started`` is the first event of this life."""
+        """Start the core from the stored state; ``started`` is this process's first event."""
         try:
             self.performer.perform([Observe(started)])
             self.performer.perform(self.core.start(self.clock.now(), self.store))
@@ -163,9 +163,9 @@ class HostNode:
         deadline_ns: int,
         since_ns: int | None = None,
     ) -> None:
-        """Queue a checked operation for the next turn; raise Overloaded when there is no room.
+        """Queue a validated operation for the next turn; raise Overloaded if full or stopping.
 
-        ``since_ns`` is when it was sent, if that is known: it has waited since then.
+        ``since_ns`` is the time the client sent it, if known; its queueing delay starts then.
         """
         if len(self._sinks) >= REQUESTS_MAX or self._stopping:
             self.inbox_refused += 1
@@ -182,7 +182,7 @@ class HostNode:
             self._loop.call_soon(self._turn)
 
     def receive(self, sender: NodeId, message: Message) -> None:
-        """Queue a peer's message for the next turn, or drop it when there is no room."""
+        """Queue a peer's message for the next turn, or drop it if the inbox is full."""
         if len(self._messages) + self.performer.waiting >= MESSAGES_MAX:
             if not self._dropping:
                 self._dropping = True
@@ -215,7 +215,7 @@ class HostNode:
         self.observe(Observe(event))
 
     def clock_changed(self) -> None:
-        """The rate of the clock changed: the timer is set by the new one."""
+        """Re-arm the timer after a change of the clock's rate."""
         if self._timer is not None:
             self._timer.cancel()
             self._timer = None
@@ -233,7 +233,7 @@ class HostNode:
         self.halt()
 
     def close(self) -> None:
-        """End the timer and the disk's thread; the store stays open for its last sync."""
+        """Stop the timer and the disk thread; the store stays open for its last sync."""
         self.halt()
         self.disk.stop()
 
@@ -247,7 +247,7 @@ class HostNode:
     # ---- turns -----------------------------------------------------------------------------
 
     def _turn(self) -> None:
-        """Give the core everything that waits, then let it flush, then commit."""
+        """Pass all queued inputs to the core, then flush it, then commit."""
         if self._halted:
             return
         self._turn_due = False
@@ -295,14 +295,14 @@ class HostNode:
             self._check_status()
 
     def _arm(self) -> None:
-        """Make sure that a timer fires when the core wants to wake. A later one may stay armed."""
+        """Make sure a timer fires by the core's wake-up time. An earlier timer stays armed."""
         wake_at = self.core.wake_at()
         if wake_at is None or (self._timer is not None and self._timer_ns <= wake_at):
             return
         if self._timer is not None:
             self._timer.cancel()
         self._timer_ns = wake_at
-        # Loops round to whole milliseconds: upwards, else the timer would spin until it is due.
+        # Event loops round to whole milliseconds: round up, or the timer would spin until due.
         delay_ms = self.clock.delay_ns(wake_at) // 1_000_000 + 1
         self._timer = self._loop.call_later(delay_ms / 1000, self._wake)
 
@@ -328,7 +328,7 @@ class HostNode:
         if self._halted:
             return
         try:
-            # Transitions come with events and are seen at once; this is for those that do not.
+            # Most status changes come with an event and are seen at once; this poll finds the rest.
             self._check_status()
             if self.store.compaction_due:
                 self.store.begin_compaction()
@@ -337,12 +337,12 @@ class HostNode:
             self.fail(error)
         self._loop.call_later(CHECK_SECONDS, self._check_regularly)
 
-    # ---- where effects leave (effects.Performer) ------------------------------------------------
+    # ---- outlet of effects.Performer -------------------------------------------------------
 
     def send(self, effect: Send) -> None:
         """Hand a message to its link. The same message to several peers is serialised once.
 
-        A member that this node has no address of gets nothing, as if the link were down.
+        A message to a member without a known address is dropped, as if the link were down.
         """
         link = self.links.get(effect.to)
         if link is None:
@@ -365,5 +365,5 @@ class HostNode:
         name, fields = self._events.add(effect.event)
         self._status_due = True
         if name in _LOGGED:
-            words = " ".join(f"{field}={value}" for field, value in fields.items())
-            log.info("event=%s %s", name, words)
+            details = " ".join(f"{field}={value}" for field, value in fields.items())
+            log.info("event=%s %s", name, details)

@@ -1,19 +1,19 @@
-"""A process by a descriptor, which no later process of the same number can be taken for.
+"""Linux process file descriptors (pidfds), which are safe against PID reuse.
 
-Python has these calls too, but not where it was built for an old Linux, as conda's is. The kernel
-needs to be 5.3 or later.
+Python has these calls too, but not in builds for an old Linux, such as conda's. Requires kernel 5.3
+or later.
 """
 
 import ctypes
 import os
 
-# The numbers are the same on all processors that Python is built for.
+# System call numbers, the same on all architectures that Python is built for.
 _SEND_SIGNAL = 424
 _OPEN = 434
 
 
 def open_pidfd(pid: int) -> int:
-    """Return a descriptor of a process; it can be read from once that has ended."""
+    """Return a pidfd of a process; it becomes readable when the process has exited."""
     return _call(_OPEN, pid, 0)
 
 

@@ -1,4 +1,4 @@
-"""One node, assembled: store, core, links, services, and how they start and end together."""
+"""Assembles one node from store, core, links and services, and starts and stops them."""
 
 import asyncio
 import contextlib
@@ -37,8 +37,8 @@ from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2
 
 log = logging.getLogger("replication.host")
 
-STOP_GRACE_SECONDS = 0.25  # for operations in flight when the node is told to stop
-HAND_OVER_SECONDS = 0.1  # for a leader that is told to stop to hand over first
+STOP_GRACE_SECONDS = 0.25  # for in-flight operations to finish at shutdown
+HAND_OVER_SECONDS = 0.1  # for a leader to transfer leadership at shutdown
 ANSWERS_LEAVE_SECONDS = 0.005  # for the last answers to be written to their connections
 
 STORAGE_SERVICE = "replication.v1.StorageService"
@@ -46,7 +46,7 @@ _SERVICES = (STORAGE_SERVICE, "replication.v1.ControlService", "grpc.health.v1.H
 
 _SERVER_OPTIONS = (
     ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
-    ("grpc.max_send_message_length", -1),  # siblings of a key go out whatever they add up to
+    ("grpc.max_send_message_length", -1),  # no limit on the total size of a key's siblings
     # The launcher may hold the port with a socket of its own, bound and never listening.
     ("grpc.so_reuseport", 1),
 )
@@ -67,7 +67,7 @@ class HostProcess:
         assert backend.message_type is not None, "cores send messages of one type"
         settings = build_settings(backend, config.settings, len(config.members))
         promises = backend.promises(settings, len(config.members))
-        checked = partial(check, backend, promises)
+        check_request = partial(check, backend, promises)
         membership = Membership(config.node, config.members)
         core = backend.create(membership, settings, Random(f"{config.seed}/{config.node}"))
         folder = Path(config.folder)
@@ -89,13 +89,13 @@ class HostProcess:
         if backend.hosted:
             hosted: HostedCore = core  # type: ignore[assignment]
             hosted.attach(folder, self.node.perform)
-        self._tasks: list[asyncio.Task[None]] = []  # that go on until the end
+        self._tasks: list[asyncio.Task[None]] = []  # background tasks, cancelled at shutdown
         self._server = make_server([Edge(config.secret)], _SERVER_OPTIONS)
         storage_pb2_grpc.add_StorageServiceServicer_to_server(
-            StorageService(self.node, checked), self._server
+            StorageService(self.node, check_request), self._server
         )
         control_pb2_grpc.add_ControlServiceServicer_to_server(
-            ControlService(self.node, checked, power_rng), self._server
+            ControlService(self.node, check_request, power_rng), self._server
         )
         self._health = HealthServicer()
         health_pb2_grpc.add_HealthServicer_to_server(self._health, self._server)
@@ -104,8 +104,8 @@ class HostProcess:
     async def start(self) -> None:
         """Serve, then start the core. Raises ConfigError when an address is taken."""
         address, peer_address = self._config.address, self._config.peer_address
-        for each in (host_and_port(address), peer_address):
-            _refuse_taken(*each)
+        for endpoint in (host_and_port(address), peer_address):
+            _refuse_taken(*endpoint)
         try:
             self._server.add_insecure_port(address)
             self._listener = await asyncio.get_running_loop().create_server(
@@ -127,7 +127,7 @@ class HostProcess:
         self.node.start(event_pb2.Event(node_started=started))
         members = self._config.members
         for peer, link in self._links.items():
-            # Nobody knows when, or whether, a spare node is started.
+            # A spare node may start late or never, so its links connect on demand.
             at_once = self._config.node in members and peer in members
             link.start(self.node.receive, self.node.fail, at_once=at_once)
         if self._config.probes:
@@ -138,7 +138,7 @@ class HostProcess:
 
     @property
     def connected(self) -> bool:
-        """Return whether all members take messages from this node."""
+        """Return whether this node's links to all members are connected."""
         members = self._config.members
         return all(link.connected for peer, link in self._links.items() if peer in members)
 
@@ -153,9 +153,9 @@ class HostProcess:
         await self._health.set(STORAGE_SERVICE, status)
 
     async def _hand_over(self) -> None:
-        """Hand the leadership over, if this node leads: its end then costs no election timeout.
+        """Transfer leadership if this node leads, so its shutdown costs no election timeout.
 
-        A core that offers no such thing, or nobody to hand over to, refuses; the end goes on.
+        A core without leadership transfer, or without a successor, refuses; shutdown continues.
         """
         if self.node.core.status().role != event_pb2.ROLE_LEADER:
             return
@@ -170,8 +170,8 @@ class HostProcess:
     async def stop(self, reason: str) -> None:
         """Refuse new operations, give those in flight a moment, sync, close everything.
 
-        After a failure of the node nothing more is performed and nothing synced: what the core and
-        the store believe is not to be trusted any more.
+        After a node failure nothing more is performed or synced: the state of the core and the
+        store cannot be trusted.
         """
         failed = self.node.failed.done()
         if not failed:

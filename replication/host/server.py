@@ -1,10 +1,10 @@
-"""A server of grpc.aio that takes calls as they come, and reveals its services when asked.
+"""A grpc.aio server that accepts waiting calls in batches, and lazy server reflection.
 
-grpc.aio asks the C core of gRPC for one call, and for the next one when it has that. However many
-calls wait, each then gets a turn of its node to itself, with frames to the peers and syncs of its
-own. This server has asked for CALLS beforehand, so that those that wait come together.
+grpc.aio requests calls from gRPC's C core one at a time. However many calls are waiting, each then
+gets a node turn to itself, with its own peer frames and syncs. This server keeps CALLS requests
+outstanding, so that waiting calls arrive together.
 
-It reaches into grpcio, where that has been the same from 1.76 to 1.86.
+It relies on grpcio internals that are unchanged from 1.76 to 1.86.
 """
 
 import asyncio
@@ -24,10 +24,10 @@ _REFLECTION = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
 
 
 class LazyReflection(grpc.GenericRpcHandler):
-    """Answers ``grpcurl list`` and its like; most nodes never have to import what that needs."""
+    """Server reflection (``grpcurl list``), imported on first use since few nodes need it."""
 
     def __init__(self, service_names: tuple[str, ...]) -> None:
-        """Reveal the services of these full names, and the one of reflection itself."""
+        """Expose the services with these full names, and the reflection service itself."""
         self._service_names = service_names
 
     def service(self, handler_call_details: grpc.HandlerCallDetails) -> Any:
@@ -61,7 +61,7 @@ class _CallsAhead(cygrpc.AioServer):  # type: ignore[misc]  # it has no known ty
         """Return the next call; grpc.aio asks for one after the other."""
         while len(self._asked) < CALLS:
             task = asyncio.create_task(super()._request_call())
-            # At the end of the server they all fail, and nobody waits for most of them.
+            # At shutdown all these tasks fail, and most are never awaited.
             task.add_done_callback(lambda task: task.cancelled() or task.exception())
             self._asked.append(task)
         return await self._asked.popleft()
@@ -74,5 +74,5 @@ class _Server(_server.Server):
 
 
 def make_server(interceptors: Sequence[Any], options: Sequence[Any]) -> grpc.aio.Server:
-    """Return what ``grpc.aio.server`` does, but for the above."""
+    """Return a server like ``grpc.aio.server``'s that accepts waiting calls in batches."""
     return cast(grpc.aio.Server, _Server(interceptors, options))

@@ -1,11 +1,11 @@
 """The gRPC services of a node: storage for clients, control for the runner.
 
-``Edge`` says who may call what, and is the one place where errors become gRPC statuses.
+``Edge`` authenticates calls, and is the only place where errors become gRPC statuses.
 
-``Pipeline`` serves operations without a task, a future or a coroutine for each. Everything that
-completes during one turn of the loop, or while a response is being written, shares the next
-response. A caller that sends faster than it is answered, or does not read, is not read from any
-more, and the stream's flow control tells it so.
+``Pipeline`` serves operations without a task, future or coroutine per operation. All results that
+complete during one event loop iteration, or while a response is being written, share the next
+response. If a caller sends faster than it is answered, or does not read, the node stops reading
+from it and the stream's flow control applies backpressure.
 """
 
 import asyncio
@@ -39,11 +39,11 @@ _Continuation: TypeAlias = Callable[[grpc.HandlerCallDetails], Awaitable[_Handle
 
 
 class Edge(grpc.aio.ServerInterceptor):
-    """Demands the secret where a caller could break the cluster, and maps errors of unary calls."""
+    """Requires the cluster secret for control calls; maps errors of unary calls to statuses."""
 
     def __init__(self, secret: str) -> None:
         self._secret = secret.encode()
-        self._handlers: dict[str, _Handler] = {}  # of the methods that anybody may call
+        self._handlers: dict[str, _Handler] = {}  # cache, of unauthenticated methods only
 
     async def intercept_service(
         self, continuation: _Continuation, details: grpc.HandlerCallDetails
@@ -62,9 +62,9 @@ class Edge(grpc.aio.ServerInterceptor):
         return handler
 
     def _knows_secret(self, details: grpc.HandlerCallDetails) -> bool:
-        shown = dict(details.invocation_metadata).get(SECRET_METADATA, "")
-        shown_bytes = shown.encode() if isinstance(shown, str) else shown
-        return hmac.compare_digest(shown_bytes, self._secret)
+        presented = dict(details.invocation_metadata).get(SECRET_METADATA, "")
+        presented_bytes = presented.encode() if isinstance(presented, str) else presented
+        return hmac.compare_digest(presented_bytes, self._secret)
 
 
 async def _refuse(_requests: Any, context: grpc.aio.ServicerContext[Any, Any]) -> None:
@@ -73,13 +73,13 @@ async def _refuse(_requests: Any, context: grpc.aio.ServicerContext[Any, Any]) -
     )
 
 
-# A handler of streams refuses at once whatever the call's kind; one of unary calls would wait for
-# the request first.
+# A streaming handler rejects any kind of call at once; a unary handler would wait for the request
+# first.
 _REFUSAL: _Handler = grpc.stream_stream_rpc_method_handler(_refuse)
 
 
 def _mapped(handler: _Handler) -> _Handler:
-    """Return the handler, its OperationErrors turned into gRPC statuses if it is a unary one."""
+    """Wrap a unary handler to turn OperationErrors into gRPC statuses; return others as is."""
     if handler is None or handler.unary_unary is None:
         return handler
     inner = handler.unary_unary
@@ -98,7 +98,7 @@ def _mapped(handler: _Handler) -> _Handler:
 
 def rich_details(error: OperationError) -> bytes:
     """Return an error as a serialised google.rpc.Status with ErrorInfo and, perhaps, RetryInfo."""
-    # Imported when the first operation fails: a node that starts does not need them.
+    # Imported at the first failed operation, to keep start-up fast.
     from google.rpc import error_details_pb2, status_pb2
 
     status = status_pb2.Status(
@@ -117,14 +117,14 @@ def rich_details(error: OperationError) -> bytes:
     return data
 
 
-OPERATION_LIMIT_NS = 10_000_000_000  # for operations that name no deadline
+OPERATION_LIMIT_NS = 10_000_000_000  # for operations without a deadline
 UNANSWERED_MAX = 4096  # operations of one stream whose results are not written yet
-RESPONSE_BYTES = 1024 * 1024  # of values; a response is closed when it holds as much
+RESPONSE_BYTES = 1024 * 1024  # of values; at this size a new response is started
 _StreamContext = grpc.aio.ServicerContext[storage_pb2.PipelineRequest, storage_pb2.PipelineResponse]
 
 
 class PipelineCall:
-    """One stream. The node calls ``complete`` for each operation exactly once."""
+    """One ``Pipeline`` stream. The node calls ``complete`` exactly once per operation."""
 
     def __init__(self, node: HostNode, check: CheckRequest, context: _StreamContext) -> None:
         self._node = node
@@ -201,7 +201,7 @@ class PipelineCall:
             await self._news.wait()
             self._news.clear()
             while self._responses:
-                # Out of the list first: what completes while it is written goes into the next.
+                # Pop first: results that complete during the write go into the next response.
                 response = self._responses.pop(0)
                 await self._context.write(response)
                 self._unanswered -= len(response.results)
@@ -225,7 +225,7 @@ class StorageService(storage_pb2_grpc.StorageServiceServicer):
 
     Get = Put = Delete = CompareAndSet = Transact = _unary
 
-    # The stubs know of handlers that are iterators; grpc.aio takes one that reads and writes, too.
+    # The stubs only allow iterator handlers; grpc.aio also accepts the read/write style.
     async def Pipeline(  # type: ignore[override]
         self, _requests: Any, context: _Context
     ) -> None:
@@ -254,7 +254,7 @@ class Answer:
 
     def complete(self, token: int, result: Response | OperationError) -> None:
         if self.future.done():
-            return  # The caller went away; its operation went on, as it must.
+            return  # The caller has left; its operation still ran, as it must.
         if isinstance(result, OperationError):
             self.future.set_exception(result)
         else:
@@ -264,8 +264,8 @@ class Answer:
 def _timeout_ns(context: _Context) -> int:
     """Return how long the core may take for a unary call.
 
-    A little less than the caller waits: an answer that says what is known, such as QuorumTimeout,
-    must arrive before gRPC gives up and says nothing.
+    This is a little less than the caller's timeout, so that an informative error such as
+    QuorumTimeout arrives before gRPC's own deadline expires.
     """
     remaining_s = context.time_remaining()
     if remaining_s is None:
@@ -274,7 +274,7 @@ def _timeout_ns(context: _Context) -> int:
 
 
 class ControlService(control_pb2_grpc.ControlServiceServicer):
-    """Looks into the node and breaks its links."""
+    """Inspects the node, injects faults and runs operator commands."""
 
     def __init__(self, node: HostNode, check: CheckRequest, power_rng: Random) -> None:
         self._node = node
@@ -301,25 +301,25 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def SetLinkFaults(
         self, request: control_pb2.SetLinkFaultsRequest, _context: _Context
     ) -> control_pb2.SetLinkFaultsResponse:
-        """Replace all faults. Those of peers that are no nodes are only told of (see the event)."""
+        """Replace all link faults. Faults of peers that are not nodes only appear in the event."""
         problems = link_problems(request.faults)
         if problems:
             raise InvalidRequest("; ".join(problems))
-        in_force = by_link(request.faults, "peer", "inbound")
+        faults = by_link(request.faults, "peer", "inbound")
         for peer, link in self._node.links.items():
-            link.set_faults(in_force.get((peer, False)), in_force.get((peer, True)))
+            link.set_faults(faults.get((peer, False)), faults.get((peer, True)))
         if list(request.faults) != self._faults:
             self._faults = list(request.faults)
             changed = event_pb2.LinkFaultsChanged(faults=request.faults)
             event = event_pb2.Event(link_faults_changed=changed)
-            self._node.performer.perform([Observe(event)])  # in line with those of the core
+            self._node.performer.perform([Observe(event)])  # ordered with the core's events
         return control_pb2.SetLinkFaultsResponse()
 
     async def ListContents(
         self, _request: control_pb2.ListContentsRequest, _context: _Context
     ) -> AsyncIterator[control_pb2.ListContentsResponse]:
-        """Yield what this replica holds, as of one moment."""
-        # All at once: between two chunks the core goes on and its maps change.
+        """Yield a consistent snapshot of this replica's contents, in chunks."""
+        # Copy everything first: the core keeps changing its maps between chunks.
         contents = list(self._node.core.contents())
         for start in range(0, len(contents), CONTENTS_CHUNK_KEYS):
             chunk = contents[start : start + CONTENTS_CHUNK_KEYS]
@@ -328,7 +328,8 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def Command(self, request: control_pb2.CommandRequest, context: _Context) -> Any:
         """Carry out an operator's command; answer when it is done.
 
-        Whom nobody can reach may not join: a member that never answers can cost the majority.
+        A node without a known address may not join: a member that never answers can cost the
+        cluster its majority.
         """
         kind = request.WhichOneof("command")
         if kind in ("add_member", "replace_member"):
@@ -366,8 +367,8 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
     async def ListProbes(
         self, _request: control_pb2.ListProbesRequest, _context: _Context
     ) -> control_pb2.ListProbesResponse:
-        found = (probe for link in self._node.links.values() for probe in link.probes)
-        return control_pb2.ListProbesResponse(probes=found)
+        probes = (probe for link in self._node.links.values() for probe in link.probes)
+        return control_pb2.ListProbesResponse(probes=probes)
 
     async def LosePower(
         self, request: control_pb2.LosePowerRequest, _context: _Context

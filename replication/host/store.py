@@ -1,10 +1,10 @@
-"""The node's disk: an append-only log of commits, and in memory the ordered maps they add up to.
+"""A node's storage: an append-only log of commits on disk, and ordered maps in memory.
 
-Reads come from memory. Writes are appended in memory and reach the file in commits: one ``sync``
-writes and syncs everything appended so far, whoever appended it. The offset behind the last sync is
-known, so that losing power can be played on a real process by cutting the file there. (Killing the
-process alone loses nothing, the page cache survives it.) Now and then the log is rewritten with
-nothing but what is live.
+Reads come from memory. Writes are buffered in memory and reach the file in commits: one ``sync``
+writes and syncs everything appended so far (group commit). The offset of the last sync is tracked,
+so that power loss can be simulated in a real process by truncating the file there. (Killing the
+process alone loses nothing: the page cache survives it.) Compaction occasionally rewrites the log
+with only the live data.
 
     file    = header frame*
     header  = magic (8 bytes) salt (8) checksum of both (u32)
@@ -12,9 +12,8 @@ nothing but what is live.
     payload = record*
     record  = kind (u8) space (u8) size of a (u32) size of b (u32) a b
 
-A frame is what one commit wrote: it counts wholly or not at all. Its checksum covers the salt of
-the file and the offset of the frame too, so that a stale frame, or the image of one inside a
-client's value, is never taken for one of this place.
+A frame holds one commit and is atomic. Its checksum also covers the file's salt and the frame's
+offset, so that a stale frame, or a copy of one inside a client's value, is never accepted as valid.
 """
 
 import errno
@@ -34,7 +33,7 @@ from replication.errors import ConfigError, CorruptStore
 from replication.host.config import MADE_FILE, SYNC_ALWAYS
 from replication.protocol import Put, Write
 
-RECORD_OVERHEAD_BYTES = 10  # of one put in the log, beside its key and its value
+RECORD_OVERHEAD_BYTES = 10  # of one put in the log, in addition to its key and value
 
 
 class Space:
@@ -48,8 +47,8 @@ class Space:
 
     def __init__(self) -> None:
         self.values: dict[bytes, bytes] = {}
-        self.live_bytes = 0  # what these pairs take in a freshly written log
-        self._sorted: list[bytes] | None = []  # None: not known at the moment
+        self.live_bytes = 0  # size of these pairs in a freshly compacted log
+        self._sorted: list[bytes] | None = []  # None: must be sorted again
 
     def put(self, key: bytes, value: bytes) -> None:
         values = self.values
@@ -96,9 +95,9 @@ class Space:
 
 
 class DiskFault:
-    """Slows or stalls syncs, or refuses writes as a full disk does; counts what it did.
+    """Slows or stalls syncs, or refuses writes as a full disk does; counts the affected syncs.
 
-    The loop's thread sets it, the disk's thread suffers it.
+    The event loop's thread sets the fault; it takes effect on the disk thread.
     """
 
     def __init__(self) -> None:
@@ -111,20 +110,20 @@ class DiskFault:
         self._changed = Condition()
 
     def set(self, *, slow_ns: int, stalled: bool, full: bool) -> None:
-        """Replace the fault in force; a sync that is held up may go on at once."""
+        """Replace the active fault; a blocked sync may resume at once."""
         with self._changed:
             self.slow_ns, self.stalled, self.full = slow_ns, stalled, full
             self._changed.notify_all()
 
     def on_write(self) -> None:
         """Raise OSError when the disk is full."""
-        with self._changed:  # whoever has made room knows whether it came in time
+        with self._changed:  # locked, so the caller of set() learns whether a write failed
             if self.full:
                 self.refused_write = True
                 raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), "the disk, on purpose")
 
     def on_sync(self) -> None:
-        """Return when the sync may end."""
+        """Block for as long as the fault delays a sync."""
         if not (self.slow_ns or self.stalled):
             return
         with self._changed:
@@ -175,7 +174,7 @@ def erase_record(space: int, start: bytes, end: bytes | None) -> bytes:
 
 
 def space_record(space: int, name: str) -> bytes:
-    """Return a record that gives a space its number; it stands before the first use."""
+    """Return a record that assigns a space its number; it must precede the first use."""
     encoded = name.encode()
     return _RECORD.pack(_DEFINE_SPACE, space, len(encoded), 0) + encoded
 
@@ -186,27 +185,27 @@ def _checksum(salt: bytes, offset: int, payload: bytes | memoryview) -> int:
 
 @dataclass(slots=True)
 class Recovered:
-    """What a log adds up to."""
+    """The state recovered from a log."""
 
-    salt: bytes = b""  # empty: not even the header is whole, begin a new file
+    salt: bytes = b""  # empty: the header is incomplete, start a new file
     spaces: dict[str, Space] = field(default_factory=dict)
-    numbers: dict[str, int] = field(default_factory=dict)  # of the spaces, as records name them
-    end: int = 0  # offset behind the last whole frame
-    torn_bytes: int = 0  # behind it: a commit that a crash interrupted
+    numbers: dict[str, int] = field(default_factory=dict)  # space name -> number used in records
+    end: int = 0  # offset after the last complete frame
+    torn_bytes: int = 0  # after ``end``: a commit that a crash interrupted
 
 
 def recover(data: bytes) -> Recovered:
     """Return the contents of a log.
 
-    A commit goes to disk only after the one before it was synced, so a crash can spoil the last
-    frame alone: it is left out and counted in ``torn_bytes``. A bad frame with a good one behind it
-    is damage to what was durable: CorruptStore. (With sync off, power loss can leave the same
-    picture; then too data is gone that somebody was promised.) Damage to the very last frame looks
-    like a torn one and is treated as such.
+    A commit is written only after the previous one was synced, so a crash can tear only the last
+    frame: it is skipped and counted in ``torn_bytes``. A bad frame followed by a good one means
+    that durable data is damaged, and raises CorruptStore. (With sync off, power loss can look the
+    same; acknowledged data is lost then too.) Damage to the very last frame looks like a torn write
+    and is treated as one.
     """
     salt = data[len(MAGIC) : len(MAGIC) + 8]
     if len(data) < HEADER_BYTES or data.count(0) == len(data):
-        # A crash while the file was made, before anything was promised.
+        # A crash while the file was being created, before anything was acknowledged.
         if data.count(0) < len(data) and not MAGIC.startswith(data[: len(MAGIC)]):
             raise CorruptStore("the first bytes are not those of a store")
         return Recovered(torn_bytes=len(data))
@@ -214,15 +213,15 @@ def recover(data: bytes) -> Recovered:
         raise CorruptStore(f"written by a later version, in format {data[len(MAGIC) - 1]}: upgrade")
     if not data.startswith(file_header(salt)):
         raise CorruptStore("the first bytes are not those of a store, or damaged")
-    found = Recovered(salt=salt, end=HEADER_BYTES)
+    recovered = Recovered(salt=salt, end=HEADER_BYTES)
     names: dict[int, str] = {}
-    while (payload := _payload_at(data, found.salt, found.end)) is not None:
-        _apply(payload, found, names)
-        found.end += _FRAME.size + len(payload)
-    found.torn_bytes = len(data) - found.end
-    if found.torn_bytes:
-        _refuse_damage(data, found)
-    return found
+    while (payload := _payload_at(data, recovered.salt, recovered.end)) is not None:
+        _apply(payload, recovered, names)
+        recovered.end += _FRAME.size + len(payload)
+    recovered.torn_bytes = len(data) - recovered.end
+    if recovered.torn_bytes:
+        _refuse_damage(data, recovered)
+    return recovered
 
 
 def _payload_at(data: bytes, salt: bytes, offset: int) -> memoryview | None:
@@ -248,7 +247,7 @@ def _refuse_damage(data: bytes, found: Recovered) -> None:
 
 
 def _apply(payload: memoryview, found: Recovered, names: dict[int, str]) -> None:
-    """Carry out the records of one frame. Its checksum was right, so its form is too."""
+    """Apply the records of one frame. Its checksum was valid, so it is well-formed."""
     offset, size = 0, len(payload)
     while offset < size:
         kind, number, a_size, b_size = _RECORD.unpack_from(payload, offset)
@@ -273,15 +272,15 @@ STEP_BYTES = 256 * 1024  # written between two syncs of the log: under a millise
 
 
 class Rewrite:
-    """A new log next to the old one, filled step by step.
+    """A compaction in progress: a new log next to the old one, filled step by step.
 
-    Made on the thread that owns the store (it notes what is live in one go, without copying the
-    values); everything else happens on the thread that syncs.
+    Created on the thread that owns the store, where it snapshots the live pairs without copying the
+    values; everything else runs on the thread that syncs.
     """
 
     def __init__(self, path: Path, numbers: Mapping[str, int], spaces: Mapping[str, Space]) -> None:
         self.path = path
-        self.tail: list[bytes] = []  # payloads of the commits made since
+        self.tail: list[bytes] = []  # payloads of the commits made since the snapshot
         self.salt = os.urandom(8)
         self.end = HEADER_BYTES
         self.synced_bytes = 0
@@ -299,18 +298,18 @@ class Rewrite:
         return True
 
     def copy_tail(self) -> None:
-        """Write the commits made since the beginning."""
+        """Write the commits made since the snapshot."""
         for payload in self.tail:
             self._write(payload)
         self.tail.clear()
 
     def sync(self) -> None:
-        """Make the new file durable as far as it goes."""
+        """Make everything written to the new file so far durable."""
         os.fsync(self.fd)
         self.synced_bytes = self.end
 
     def abandon(self) -> None:
-        """Leave the old log as it is."""
+        """Delete the new log, leaving the old one unchanged."""
         os.close(self.fd)
         self.path.unlink(missing_ok=True)
 
@@ -341,11 +340,11 @@ COMPACTION_GARBAGE_RATIO = 0.6  # of the file: rewriting then copies less than i
 
 
 class Store:
-    """Spaces of ordered pairs, durable once synced. Fulfils ``protocol.Saved``.
+    """Named ordered maps (spaces), durable once synced. Implements ``protocol.Saved``.
 
-    ``append``, reads and ``begin_compaction`` belong to the thread that owns the core; ``sync`` and
-    ``compact_step`` to one other thread, or to the same one. An OSError from any of them means that
-    the store is unusable: after a failed sync nobody knows what is on disk.
+    ``append``, reads and ``begin_compaction`` run on the thread that owns the core; ``sync`` and
+    ``compact_step`` on one other thread, or on the same one. An OSError from any of them makes the
+    store unusable: after a failed sync the state of the disk is unknown.
     """
 
     def __init__(
@@ -363,8 +362,8 @@ class Store:
         self._pending_lock = Lock()  # guards _pending and appended against the syncing thread
         self._file_lock = Lock()  # guards the file's end; held while writing, not while syncing
         self._rewrite: Rewrite | None = None
-        self._powerless = False  # nothing reaches the file any more
-        self.fault = DiskFault()  # in force on the disk, none as a rule
+        self._powerless = False  # after a simulated power loss: nothing reaches the file
+        self.fault = DiskFault()  # the injected disk fault, normally inactive
         self.appended = 0  # batches, since the store was opened
         self._folder_fd = _locked_folder(path.parent)
         self._refuse_loss()
@@ -378,7 +377,7 @@ class Store:
     def _refuse_loss(self) -> None:
         """Raise CorruptStore if there was a log and now there is none.
 
-        A node that began anew without a word would have forgotten what it has promised.
+        A node that silently restarted empty would have forgotten its votes and acknowledgements.
         """
         size = self._path.stat().st_size if self._path.exists() else 0
         if size < HEADER_BYTES and self._path.with_name(MADE_FILE).exists():
@@ -387,37 +386,37 @@ class Store:
             raise CorruptStore(f"{self._path} {what}, and this node has had data")
 
     def _recover(self) -> None:
-        self._path.with_suffix(".new").unlink(missing_ok=True)  # a compaction cut short
+        self._path.with_suffix(".new").unlink(missing_ok=True)  # from an unfinished compaction
         data = self._path.read_bytes()
         try:
-            found = recover(data)
+            recovered = recover(data)
         except CorruptStore as error:
             raise CorruptStore(f"{self._path}: {error}") from None
-        self.torn_bytes = found.torn_bytes
-        self._spaces, self._numbers = found.spaces, found.numbers
-        self._salt, self.stored_bytes = found.salt, found.end
+        self.torn_bytes = recovered.torn_bytes
+        self._spaces, self._numbers = recovered.spaces, recovered.numbers
+        self._salt, self.stored_bytes = recovered.salt, recovered.end
         self.recovered_records = sum(len(space.values) for space in self._spaces.values())
-        if found.torn_bytes:
-            os.ftruncate(self._fd, found.end)
-        if not found.salt:
+        if recovered.torn_bytes:
+            os.ftruncate(self._fd, recovered.end)
+        if not recovered.salt:
             self._salt = os.urandom(8)
             self.stored_bytes = HEADER_BYTES
             _write_all(self._fd, file_header(self._salt), 0)
-        # What the last life of this node wrote may not be on disk yet, and is built upon from now.
+        # The previous process's writes may not be on disk yet, and this one will rely on them.
         os.fsync(self._fd)
         self._path.with_name(MADE_FILE).touch()
         os.fsync(self._folder_fd)
-        self.synced_bytes = self.stored_bytes  # what losing power would leave
+        self.synced_bytes = self.stored_bytes  # the size that would survive a power loss
 
     def get(self, space: str, key: bytes) -> bytes | None:
         """Return the value as last appended, or None."""
-        found = self._spaces.get(space)
-        return None if found is None else found.values.get(key)
+        pairs = self._spaces.get(space)
+        return None if pairs is None else pairs.values.get(key)
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
         """Yield the pairs in ascending order of their keys; append nothing meanwhile."""
-        found = self._spaces.get(space)
-        return iter(()) if found is None else found.scan()
+        pairs = self._spaces.get(space)
+        return iter(()) if pairs is None else pairs.scan()
 
     def append(self, writes: Sequence[Write]) -> int:
         """Take one atomic batch and return its number, from 1. ``sync`` makes it durable."""
@@ -478,14 +477,14 @@ class Store:
 
     @property
     def compaction_due(self) -> bool:
-        """Return whether rewriting the log is worth its while."""
+        """Return whether the log has enough garbage to be worth compacting."""
         if self._rewrite is not None or self.stored_bytes < self._compaction_bytes_min:
             return False
         live_bytes = sum(space.live_bytes for space in self._spaces.values())
         return live_bytes < (1 - COMPACTION_GARBAGE_RATIO) * self.stored_bytes
 
     def begin_compaction(self) -> None:
-        """Note what is live now; ``compact_step`` does the rest, commits may go on meanwhile."""
+        """Snapshot the live pairs; ``compact_step`` does the rest while commits continue."""
         assert self._rewrite is None, "one compaction at a time"
         self._rewrite = Rewrite(self._path.with_suffix(".new"), self._numbers, self._spaces)
 
@@ -499,8 +498,8 @@ class Store:
         with self._file_lock:
             if self._powerless:
                 return True
-            # Commits that came meanwhile are in the old file; the new one needs them before it can
-            # take its place. Repeating what the copy already holds changes nothing.
+            # Commits since the snapshot are in the old file; the new one needs them before it can
+            # replace it. Replaying writes that the snapshot already holds is idempotent.
             rewrite.copy_tail()
             if self._fsync:
                 rewrite.sync()
@@ -513,9 +512,9 @@ class Store:
         return True
 
     def lose_power(self, torn: Random | None) -> tuple[int, int]:
-        """Drop unsynced writes; nothing is written any more. Return bytes (lost, kept).
+        """Simulate power loss: drop unsynced writes, stop writing. Return bytes (lost, kept).
 
-        With ``torn`` a part of it, drawn from there, is left in the file: it may end amid a frame.
+        With ``torn``, a random prefix of the unsynced bytes is kept; it may end inside a frame.
         """
         with self._file_lock:
             self._powerless = True
@@ -527,7 +526,7 @@ class Store:
         return unsynced - kept + unwritten, kept
 
     def close(self) -> None:
-        """Sync what is appended, whatever the mode, and let go of the files.
+        """Sync all appended writes, whatever the sync mode, and close the files.
 
         A compaction under way is dropped.
         """
@@ -536,7 +535,7 @@ class Store:
         self.abandon()
 
     def abandon(self) -> None:
-        """Let go of the files as a crash would: what was appended and not synced is lost."""
+        """Close the files as a crash would: writes appended and not synced are lost."""
         if self._rewrite is not None:
             self._rewrite.abandon()
             self._rewrite = None
@@ -545,7 +544,7 @@ class Store:
 
 
 def _locked_folder(folder: Path) -> int:
-    # The lock is on the folder because compaction replaces the file. It goes with the process.
+    # Lock the folder, because compaction replaces the file. Process exit releases the lock.
     descriptor = os.open(folder, os.O_RDONLY | os.O_DIRECTORY | os.O_CLOEXEC)
     try:
         fcntl.flock(descriptor, fcntl.LOCK_EX | fcntl.LOCK_NB)

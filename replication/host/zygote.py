@@ -1,21 +1,21 @@
-"""A process that has imported what nodes need and forks one whenever its launcher asks for one.
+"""Fork server: imports a node's modules once, then forks a node on each launcher request.
 
 ``python -m replication.host.zygote DESCRIPTOR BACKEND FOLDER``
 
 Five interpreters that import the same modules at the same time keep two cores busy for half a
-second; here one does. gRPC allows a fork as long as none of its objects exists: nothing is made
-before the fork, only imported.
+second; here only one imports them. gRPC allows a fork as long as none of its objects exists, so
+none is created before the fork.
 
-DESCRIPTOR is one end of a pair of Unix sockets (SOCK_SEQPACKET). What is said over it:
+DESCRIPTOR is one end of a Unix socket pair (SOCK_SEQPACKET). Its messages are:
 
-    NODE, and three descriptors    be the node of FOLDER/NODE/config.json, with these as its
+    NODE, and three descriptors    start the node of FOLDER/NODE/config.json, with these as its
                                    standard input, output and error (``replication.host.config``)
-    forked PID, and a pidfd        the answer, one for each, in the order they were asked for
-    refused WORDS                  the other answer: the operating system has no room
-    ended PID CODE                 a node has ended, with a code as ``subprocess`` gives it
+    forked PID, and a pidfd        the reply; one per request, in request order
+    refused REASON                 the reply when the operating system is out of resources
+    ended PID CODE                 a node has exited; CODE is as in ``subprocess``
 
-The end of the conversation ends all nodes with SIGKILL, and then this process. So does its death:
-every node asks the kernel to be killed when its parent is gone.
+When the launcher closes the socket, this process kills all nodes with SIGKILL and exits. Its death
+kills them too: every node asks the kernel to be killed when its parent dies.
 """
 
 import contextlib
@@ -36,7 +36,7 @@ _PR_SET_NAME = 15
 
 
 def main(descriptor: int, backend: str, folder: Path) -> None:
-    """Serve the launcher at the other end until it hangs up."""
+    """Serve the launcher until it closes the socket."""
     die_with_launcher()
     launcher = socket.socket(fileno=descriptor)
     _import_all(backend)
@@ -71,7 +71,7 @@ def _import_all(backend: str) -> None:
 
 
 def _fork(launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]) -> int:
-    """Fork the node, say so, and return its pidfd; 0 when there is none."""
+    """Fork a node, reply to the launcher, and return the node's pidfd; 0 on failure."""
     try:
         pid = os.fork()
         if pid == 0:
@@ -91,7 +91,7 @@ def _fork(launcher: socket.socket, nodes: dict[int, int], config: Path, streams:
 def _be_node(
     launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]
 ) -> None:
-    """Become the node; never returns."""
+    """Run the node in the forked child; never returns."""
     try:
         launcher.close()
         for pidfd in nodes:
@@ -99,7 +99,7 @@ def _be_node(
         for number, stream in enumerate(streams):
             os.dup2(stream, number)
             os.close(stream)
-        # What ps and top show: the command line is this process's for all nodes.
+        # Set the name shown by ps and top: all nodes inherit the zygote's command line.
         ctypes.CDLL(None).prctl(_PR_SET_NAME, f"node {config.parent.name}".encode(), 0, 0, 0)
         from replication.host.main import run_and_exit
 
@@ -109,16 +109,16 @@ def _be_node(
 
 
 def _listen(launcher: socket.socket) -> tuple[str, list[int]]:
-    """Return the node that is asked for and its streams; no name when the launcher has hung up."""
+    """Return the requested node's name and streams; the name is empty if the launcher is gone."""
     try:
-        asked, streams, _, _ = socket.recv_fds(launcher, ZYGOTE_MESSAGE_MAX, 3)
+        request, streams, _, _ = socket.recv_fds(launcher, ZYGOTE_MESSAGE_MAX, 3)
     except OSError:
         return "", []
-    return asked.decode(), streams
+    return request.decode(), streams
 
 
 def _tell(launcher: socket.socket, words: bytes, *descriptors: int) -> None:
-    # When it has hung up, that is seen next.
+    # If the launcher has disconnected, the next poll detects it.
     with contextlib.suppress(OSError):
         socket.send_fds(launcher, [words], descriptors)
 

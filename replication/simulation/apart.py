@@ -1,8 +1,8 @@
-"""Nodes that share nothing, though they live in one process.
+"""Isolates the simulated nodes from each other, although they run in one process.
 
-A protocol that is written as a ``Replica`` is a module of Python. What stands in its class body, in
-the module or in a default would be one and the same for all simulated nodes, and outlive a crash:
-a store that replicates nothing would pass. So each life of a node gets a module of its own.
+A protocol written as a ``Replica`` is a Python module. Its class attributes, globals and default
+arguments would be shared by all simulated nodes and survive a crash, so a store that replicates
+nothing would pass. Therefore each start of a node gets a fresh copy of the module.
 """
 
 import ast
@@ -18,36 +18,36 @@ from typing import Any
 from replication.protocol import Backend, Core, Membership
 
 LIVES_MAX = 100
-State = dict[str, str]  # what does not belong to one replica, as text
+State = dict[str, str]  # state outside the replica instance: name -> repr
 
 
 @dataclass(eq=False)
 class Apart:
-    """Makes each core from a module of its own."""
+    """A core factory that creates each core from a fresh copy of its module."""
 
     module: ModuleType
-    attribute: str  # its backend
+    attribute: str  # the name of the backend in the module
     code: CodeType
-    lives: deque[tuple[ModuleType, State]] = field(  # the last ones, as each began
+    lives: deque[tuple[ModuleType, State]] = field(  # recent copies, with initial state
         default_factory=lambda: deque(maxlen=LIVES_MAX)
     )
 
     def __call__(self, membership: Membership, settings: Any, random: Random) -> Core:
         name = self.module.__name__
-        own = ModuleType(name)
-        own.__spec__, own.__file__ = self.module.__spec__, getattr(self.module, "__file__", None)
-        sys.modules[name] = own  # records look up their types there when they are first used
+        copy = ModuleType(name)
+        copy.__spec__, copy.__file__ = self.module.__spec__, getattr(self.module, "__file__", None)
+        sys.modules[name] = copy  # record classes resolve their types there on first use
         try:
-            exec(self.code, own.__dict__)
-            self.lives.append((own, _state(own)))
-            create = getattr(own, self.attribute).create
+            exec(self.code, copy.__dict__)
+            self.lives.append((copy, _state(copy)))
+            create = getattr(copy, self.attribute).create
             core: Core = create(membership, settings, random)
         finally:
             sys.modules[name] = self.module
         return core
 
     def changed(self) -> list[str]:
-        """Return what replicas wrote to although it is not their own: "Quorum.everything"."""
+        """Return the names of shared state that replicas modified, such as "Quorum.everything"."""
         names = {
             name: None
             for module, before in self.lives
@@ -58,8 +58,8 @@ class Apart:
 
 
 def apart(backend: Backend, path: str) -> Backend:
-    """Return a backend whose nodes share nothing; the same one if it is no ``Replica``."""
-    replicas = sys.modules.get("replication.replica")  # not there in a browser, which has none
+    """Return a backend whose nodes share no state; unchanged if it is not a ``Replica``."""
+    replicas = sys.modules.get("replication.replica")  # not loaded in a browser
     if replicas is None or not isinstance(backend.create, replicas.Cores):
         return backend
     name, _, attribute = path.partition(":")
@@ -76,7 +76,7 @@ def _state(module: ModuleType) -> State:
 
 
 def _shared(module: ModuleType) -> Iterator[tuple[str, object]]:
-    """Yield what the replicas of one module would share: globals, class bodies, defaults."""
+    """Yield the state that a module's replicas would share: globals, class attributes, defaults."""
     for name, value in [*vars(module).items()]:
         if name.startswith("__") or isinstance(value, ModuleType):
             continue
@@ -85,11 +85,11 @@ def _shared(module: ModuleType) -> Iterator[tuple[str, object]]:
         elif not isinstance(value, type):
             yield name, value
         elif value.__module__ == module.__name__:
-            for own, held in [*vars(value).items()]:
-                if isfunction(held):
-                    yield f"{name}.{own}()", (held.__defaults__, held.__kwdefaults__)
-                elif not own.startswith("__") and type(held).__name__ in _PLAIN:
-                    yield f"{name}.{own}", held
+            for attribute, member in [*vars(value).items()]:
+                if isfunction(member):
+                    yield f"{name}.{attribute}()", (member.__defaults__, member.__kwdefaults__)
+                elif not attribute.startswith("__") and type(member).__name__ in _PLAIN:
+                    yield f"{name}.{attribute}", member
 
 
 _PLAIN = (
@@ -99,17 +99,17 @@ _PLAIN = (
 
 
 def line_of_name(text: str, name: str) -> int | None:
-    """Return the line in which something shared begins, None if it is made elsewhere."""
-    place = name.removesuffix("()").split(".")
+    """Return the line of source ``text`` that defines ``name``; None if it is not defined there."""
+    path = name.removesuffix("()").split(".")
     body: list[ast.stmt] = ast.parse(text).body
-    for outer in place[:-1]:
+    for outer in path[:-1]:
         body = next((e.body for e in body if isinstance(e, ast.ClassDef) and e.name == outer), [])
-    for each in body:
-        match each:
-            case ast.FunctionDef(name=found) if found == place[-1]:
-                return each.lineno
-            case ast.Assign(targets=targets) if place[-1] in map(ast.unparse, targets):
-                return each.lineno
-            case ast.AnnAssign(target=target) if place[-1] == ast.unparse(target):
-                return each.lineno
+    for statement in body:
+        match statement:
+            case ast.FunctionDef(name=found) if found == path[-1]:
+                return statement.lineno
+            case ast.Assign(targets=targets) if path[-1] in map(ast.unparse, targets):
+                return statement.lineno
+            case ast.AnnAssign(target=target) if path[-1] == ast.unparse(target):
+                return statement.lineno
     return None

@@ -29,16 +29,16 @@ from replication.system import (
 )
 from replication.v1 import control_pb2
 
-SETTLED_IN_NS = 10 * MILLISECOND_NS  # after the last connection was made
+SETTLED_IN_NS = 10 * MILLISECOND_NS  # settling time after the last connection is made
 
 T = TypeVar("T")
 
 
 class VirtualCluster:
-    """Does to a ``World`` what ``replication.cluster.processes`` does to processes.
+    """Controls a ``World`` as ``replication.cluster.processes`` controls real processes.
 
-    A core that raises, or breaks an invariant of its family, is a node that ended unasked: it ends
-    the whole world.
+    A core that raises, or violates an invariant of its family, counts as an unexpected node exit
+    and ends the whole simulation.
     """
 
     simulated = True
@@ -58,19 +58,19 @@ class VirtualCluster:
             raise error
         self.broken, self.broken_ns = error, self.world.now_ns
         after_s = self.broken_ns / 1e9
-        words = f"{error.node} failed after {after_s:.6f} s: {error.words}{error.where}"
-        self.failures.append(NodeFailed(error.node, words))
+        message = f"{error.node} failed after {after_s:.6f} s: {error.words}{error.where}"
+        self.failures.append(NodeFailed(error.node, message))
         self.failed.set()
         self.world.end()
 
     async def _do(self, action: Callable[[], T]) -> T:
-        """Do something to the world as a step of its own: what goes wrong in it is the world's."""
+        """Run ``action`` as its own timeline step, so that its errors reach ``fail``."""
         done: asyncio.Future[T] = asyncio.get_running_loop().create_future()
         answer = answer_to(done)
         self.world.timeline.after(0, lambda _: answer(action()))
         return await done
 
-    # Life.
+    # Cluster lifecycle.
 
     async def start(self) -> None:
         """Start all members and wait until they are connected."""
@@ -103,13 +103,13 @@ class VirtualCluster:
         return Evidence(f"{node} was started{again}", True)
 
     async def kill(self, node: NodeId) -> Evidence:
-        """End a process; of a sync in flight a random part survives."""
+        """Kill a process; a random prefix of a sync in flight survives."""
         if not self.is_running(node):
             return Evidence(f"{node} was not running", False)
         life = self.world.nodes[node].life
         lost = await self._do(self.world.nodes[node].kill)
-        words = f"{node} died (virtual process {life}); {lost} commits under way were lost"
-        return Evidence(words, True)
+        message = f"{node} died (virtual process {life}); {lost} commits under way were lost"
+        return Evidence(message, True)
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
         if not self.is_running(node):
@@ -119,7 +119,7 @@ class VirtualCluster:
         return [Evidence(f"{node} died; {lost} commits that were not synced were lost", True)]
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Tell a process to end, once it goes on; one that leads hands over first."""
+        """Shut a process down cleanly, resuming it if paused; a leader hands over first."""
         await self.resume(node)
         stopped: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         await self._do(lambda: self.world.stop(node, answer_to(stopped)))
@@ -167,10 +167,10 @@ class VirtualCluster:
         return DiskCounts(disk.slowed, disk.stuck)
 
     def refused_write(self, node: NodeId) -> Evidence:
-        """Return that a write was refused: virtual processes end of nothing else by themselves."""
+        """Report a refused write if the node is down: virtual processes exit for no other cause."""
         return Evidence(f"{node} ended: a write was refused", not self.is_running(node))
 
-    # Looking.
+    # Inspection.
 
     async def statuses(
         self, nodes: Iterable[NodeId], timeout_s: float = 1.0
@@ -184,19 +184,21 @@ class VirtualCluster:
         return [*core.contents()]
 
     async def watch_machine(self, until_ns: int) -> None:
-        """Virtual nodes never wait for a core of a real machine."""
+        """Do nothing: virtual nodes never wait for a real CPU."""
 
     def account(self) -> Account:
         world = self.world
         links = world.network.totals()
         links.dropped += sum(node.dropped for node in world.nodes.values())
         durations = sorted(
-            each for node in world.nodes.values() for each in node.disk.sync_durations_ns
+            duration_ns
+            for node in world.nodes.values()
+            for duration_ns in node.disk.sync_durations_ns
         )
         return Account(
             events=[
                 NodeEvent(time_ns, node, *event_record(event))
-                for time_ns, node, event in sorted(world.events, key=lambda each: each[0])
+                for time_ns, node, event in sorted(world.events, key=lambda entry: entry[0])
             ],
             links=links,
             link_bytes=world.network.link_bytes(),
@@ -211,7 +213,7 @@ class VirtualCluster:
             sync_ns_p99=durations[len(durations) * 99 // 100] if durations else None,
         )
 
-    # Work.
+    # Client requests and operator commands.
 
     def connect(self, client: str, sink: Sink) -> "VirtualConnection":
         return VirtualConnection(self.world, client, sink)
@@ -219,7 +221,7 @@ class VirtualCluster:
     async def command(
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        """Send an operator's command; no fault cuts the operator off."""
+        """Send an operator's command; network faults do not apply to the operator."""
         answered: asyncio.Future[Result] = asyncio.get_running_loop().create_future()
         call: Call = self.world.command(node, request, round(timeout_s * 1e9), answer_to(answered))
         try:
@@ -236,7 +238,7 @@ class VirtualCluster:
 
 
 class VirtualConnection:
-    """One client's way to all nodes."""
+    """One client's connection to all nodes."""
 
     def __init__(self, world: World, client: str, sink: Sink) -> None:
         self._world = world

@@ -13,10 +13,10 @@ class DiskFull(Exception):
 
 
 class Disk:
-    """Named maps of bytes to bytes that outlive a process. Fulfils ``protocol.Saved``.
+    """Named maps of bytes to bytes that outlive a process. Implements ``protocol.Saved``.
 
-    A commit is atomic per ``Persist``: a tail that was torn inside one is cut when it is read again
-    (each is checksummed), so a crash leaves the commits before it and nothing of it.
+    Each ``Persist`` is an atomic commit: commits are checksummed and recovery truncates a torn one,
+    so a crash keeps the earlier commits and no part of the torn one.
     """
 
     def __init__(self, settings: DiskSettings, rng: Random) -> None:
@@ -28,9 +28,9 @@ class Disk:
         self._unsynced: deque[tuple[int, Persist]] = deque()  # only with sync off
         self.full = False
         self.slow_ns = 0  # on top of every sync
-        self.stalled = False  # nothing ends until it is over
-        self.slowed = 0  # syncs
-        self.stuck = 0  # syncs that should have ended while it was stalled
+        self.stalled = False  # no sync completes while set
+        self.slowed = 0  # number of slowed syncs
+        self.stuck = 0  # number of syncs held up by a stall
         self.sync_durations_ns: list[int] = []
 
     # For the core, when it starts.
@@ -87,11 +87,11 @@ class Disk:
     # Faults.
 
     def crash(self, lose_unsynced: bool, torn: bool = True) -> int:
-        """The process died, or with ``lose_unsynced`` the power went; return the commits lost.
+        """Simulate a crash, or power loss with ``lose_unsynced``; return the commits lost.
 
-        With ``torn`` some of what the operating system had not written back is there all the same.
-        Of a sync in flight a random number of commits got through, and the one after them was torn.
-        A death alone loses nothing that was written: the page cache survives it.
+        With ``torn``, a random prefix of the unsynced commits survives the power loss. Of a sync in
+        flight a random number of commits survive, and the next one is torn. A process crash alone
+        loses nothing that was written: the page cache survives it.
         """
         lost = len(self._in_flight)
         if lost:
@@ -111,7 +111,7 @@ class Disk:
         return lost
 
     def wipe(self) -> int:
-        """The disk was replaced by an empty one; return how many pairs were on the old one."""
+        """Replace the disk with an empty one; return how many pairs were on the old one."""
         records = self.records
         self._spaces.clear()
         self._unsynced.clear()
@@ -126,7 +126,7 @@ class Disk:
             elif write.end == write.start + b"\0":
                 space.pop(write.start, None)
             else:
-                for key in [each for each in space if _within(each, write.start, write.end)]:
+                for key in [stored for stored in space if _within(stored, write.start, write.end)]:
                     del space[key]
 
 

@@ -1,7 +1,7 @@
-"""Performing effects in order, many persists to one sync, in virtual time.
+"""Performs a core's effects in order, with group commit, in virtual time.
 
-The rule is that of ``host.effects``, and ``tests/test_effects.py`` holds both to it. One loop for
-both would slow the simulation down.
+The ordering rule is that of ``host.effects``, and ``tests/test_effects.py`` checks both against it.
+A shared implementation would slow the simulation down.
 """
 
 from collections.abc import Callable, Sequence
@@ -15,21 +15,21 @@ from replication.simulation.watching import CoreFailed
 if TYPE_CHECKING:
     from replication.simulation.node import VirtualNode
 
-InLine: TypeAlias = Effect | Callable[[], None]  # to be called when its turn has come
+InLine: TypeAlias = Effect | Callable[[], None]  # a callback runs in order with the effects
 
 
 class VirtualPerformer:
-    """The line of effects of one life of one node.
+    """The effect queue of one node for one process lifetime.
 
-    An effect behind a ``Persist`` waits for the sync that covers it, and so does every later one.
-    While a sync is in flight, what comes gathers for the next.
+    An effect after a ``Persist`` waits for the sync that covers it, and so does every later one.
+    While a sync is in flight, new writes accumulate for the next.
     """
 
     def __init__(self, node: "VirtualNode") -> None:
-        """Begin with the process of ``node`` that starts now."""
+        """Create the queue for the process of ``node`` that is starting now."""
         self._node = node
         self._timeline, self._disk, self._links = node.timeline, node.disk, node.links
-        self._calls = node.calls  # of this life
+        self._calls = node.calls  # of this process
         self._syncs = node.disk.syncs
         self._unwritten: list[Persist] = []  # gathered for the next sync
         self._behind: list[InLine] = []  # waits for the next sync
@@ -37,14 +37,14 @@ class VirtualPerformer:
         self.syncing = False
         self._sync_begin_ns = 0
         self.last_sync = (0, 0)  # (begin, end)
-        self.frozen = False  # the process is stopped: syncs end, but nothing leaves
-        self._ended = False  # the sync in flight did, while frozen
-        self._stalled = False  # the sync in flight should have ended, but the disk stands still
-        self._refused = False  # the disk was full when something was to be written
-        self.closed = False  # the process is dead: what waits in line dies with it
+        self.frozen = False  # the process is paused: syncs complete, but effects wait
+        self._ended = False  # the sync in flight completed during the pause
+        self._stalled = False  # the sync in flight is overdue because the disk is stalled
+        self._refused = False  # a write failed because the disk was full
+        self.closed = False  # the process is dead: queued effects are discarded
 
     def perform(self, effects: Sequence[InLine], leave_ns: int) -> None:
-        """Let go at ``leave_ns`` what need not wait, queue the rest, see that a sync is begun."""
+        """Release at ``leave_ns`` the effects that need not wait; queue the rest and sync."""
         queue: list[InLine] | None = None
         if self.syncing:
             queue = self._behind if self._unwritten else self._in_flight
@@ -60,7 +60,7 @@ class VirtualPerformer:
                     self._write(effect)  # type: ignore[arg-type]
                 continue
             if kind is Observe:
-                # The time when the core decided, however long the event waits in line.
+                # Timestamp the core's decision, however long the event is then queued.
                 effect.event.monotonic_ns = self._timeline.now_ns  # type: ignore[union-attr]
             if queue is not None:
                 queue.append(effect)
@@ -77,21 +77,21 @@ class VirtualPerformer:
             self._begin_sync(leave_ns)
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Call when what leaves now would leave: behind the writes that are not durable yet."""
+        """Run ``call`` once all writes made so far are durable, in order with the effects."""
         if self.syncing:
             (self._behind if self._unwritten else self._in_flight).append(call)
         else:
             call()
 
     def thaw(self) -> None:
-        """The process goes on."""
+        """Resume after a pause, releasing the effects of a sync that completed meanwhile."""
         self.frozen = False
         if self._ended:
             self._ended = False
             self._let_go()
 
     def finish(self) -> None:
-        """Make everything durable at once: a clean end."""
+        """Make all writes durable at once, for a clean shutdown."""
         if self.syncing and not self._ended:
             self._disk.end_sync()
         if self._unwritten and not self._disk.full:
@@ -117,7 +117,7 @@ class VirtualPerformer:
         self._timeline.at(when_ns + duration_ns, self._synced)
 
     def unstall(self) -> None:
-        """The disk goes on: a sync that should have ended meanwhile ends now."""
+        """Complete the overdue sync, if any, at the end of a disk stall."""
         if self._stalled:
             self._stalled = False
             self._synced(None)
@@ -183,7 +183,7 @@ class VirtualPerformer:
         self._timeline.at(when_ns, self._fail)
 
     def fail_if_refused(self) -> None:
-        """A write was refused, or none: the process ends of it now, if it has not yet."""
+        """End the process now if a write was refused and it is still running."""
         if self._refused:
             self._fail(None)
 

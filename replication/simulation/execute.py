@@ -26,7 +26,7 @@ if TYPE_CHECKING:
 
 @dataclass(frozen=True, slots=True)
 class Broken:
-    """A broken invariant or a core that raised, which ended the simulation."""
+    """An invariant violation or an exception in a core, which ended the simulation."""
 
     time_ns: int
     node: NodeId
@@ -59,21 +59,21 @@ def simulate(
     closely: bool = False,
     tell: Tell | None = None,
 ) -> Simulated:
-    """Execute one side of ``plan`` and return its history, in every respect but time as a real run.
+    """Execute one side of ``plan`` like a real run, but in virtual time; return its history.
 
-    ``settings`` default to what the scenario says in ``[simulation]``. ``resolved`` is what the
-    side that ran first did to whom. Equal arguments give equal histories, byte for byte. A core
-    that raises, or breaks an invariant of its family, ends the simulation: ``broken`` says so, and
-    so does ``history.problems``. ``watcher`` looks on in place of the invariants, ``traffic`` sees
-    every message. A ``recorder`` sees every step as well, and no invariant is watched then. With
-    ``load_only`` it ends with the load, nothing is read back. ``closely`` compares the replicas
-    during the load too, measures replication lag and probes the one-way delays of messages
-    (``History.delays``): for reports, not for swarms. A KeyboardInterrupt ends it early:
-    ``history.interrupted``.
+    ``settings`` default to the scenario's ``[simulation]`` table. ``resolved`` holds the faults as
+    they were resolved on the side that ran first. Equal arguments give equal histories, byte for
+    byte. A core that raises, or violates an invariant of its family, ends the simulation; this is
+    reported in ``broken`` and in ``history.problems``. ``watcher`` replaces the invariant checks,
+    and ``traffic`` sees every message. A ``recorder`` also sees every step, and disables the
+    invariant checks. With ``load_only`` the run ends with the load, without final reads.
+    ``closely`` also compares the replicas during the load, measures replication lag and probes
+    one-way message delays (``History.delays``); it is meant for reports, not for swarms. A
+    KeyboardInterrupt ends the run early and sets ``history.interrupted``.
     """
     refuse(plan, [family])
-    # Nearly everything that is made lives as long as the simulation: looking through it for what
-    # does not costs a tenth of the time.
+    # Nearly every object lives as long as the simulation, so garbage collection would waste a tenth
+    # of the run time.
     collecting = gc.isenabled()
     gc.disable()
     try:
@@ -112,22 +112,25 @@ def make_world(
     traffic: Traffic | None = None,
     recorder: "Recorder | None" = None,
 ) -> World:
-    """Return the cluster of one side of a plan, before anything has happened."""
+    """Return the ``World`` for one side of a plan, not yet started."""
     choice = plan.backends[family]
     backend = apart(load_backend(choice.path), choice.path)
-    room = settings or plan.room
-    room = replace(room, disk=replace(room.disk, sync=room.disk.sync and plan.sync != "off"))
+    sim_settings = settings or plan.room
+    sim_settings = replace(
+        sim_settings,
+        disk=replace(sim_settings.disk, sync=sim_settings.disk.sync and plan.sync != "off"),
+    )
     if recorder is not None:
         assert backend.create is not None, "real databases were refused"
         backend = replace(backend, create=recorder.around(backend.create))
     spec = ClusterSpec(backend, choice.settings, plan.nodes, plan.spares)
-    home = backend.model.backend if backend.model else choice.path
-    wanted = invariants and watcher is None and recorder is None
+    invariants_path = backend.model.backend if backend.model else choice.path
+    check_invariants = invariants and watcher is None and recorder is None
     if plan.sync == "off" and plan.cuts_power(family):
-        wanted = False  # they are about nodes that remember what they have said
-    make = find_invariants(home) if wanted else None
-    watcher = watcher if make is None else make(choice.settings, spec.everybody)
-    world = World(spec, room, plan.seed, watcher, recorder or traffic)
+        check_invariants = False  # the invariants assume that nodes keep what they have persisted
+    make_watcher = find_invariants(invariants_path) if check_invariants else None
+    watcher = watcher if make_watcher is None else make_watcher(choice.settings, spec.everybody)
+    world = World(spec, sim_settings, plan.seed, watcher, recorder or traffic)
     if recorder is not None:
         recorder.now_ns = lambda: world.now_ns
     return world
@@ -144,7 +147,7 @@ def simulate_both(
 ) -> dict[Family, Simulated]:
     """Execute the leader side, then the leaderless side with the same faults.
 
-    Or one of them only, if ``families`` says so. A side that broke or was interrupted is the last.
+    ``families`` may select one side only. No side runs after one that failed or was interrupted.
     """
     sides: dict[Family, Simulated] = {}
     resolved: Mapping[int, ResolvedFault] = {}
@@ -179,4 +182,4 @@ def refuse(plan: Plan, families: Sequence[Family]) -> None:
         elif backend.fixed_members and plan.spares:
             problems.append(f"{backend.name} has the same members for ever: no node joins it")
     if problems:
-        raise ConfigError([f"{plan.name}: {each}" for each in problems])
+        raise ConfigError([f"{plan.name}: {problem}" for problem in problems])

@@ -1,7 +1,7 @@
-"""Virtual time: a queue of actions in integer nanoseconds, and asyncio on it.
+"""Virtual time: a queue of actions in integer nanoseconds, and an asyncio loop on top of it.
 
-Whoever waits by asyncio waits in virtual time here, in the order in which the timeline does
-everything else. So what runs a plan on real systems (``replication.runner``) runs unchanged.
+Every asyncio wait happens in virtual time, ordered with all other actions of the timeline. So the
+code that runs a plan on real systems (``replication.runner``) runs unchanged.
 """
 
 import asyncio
@@ -23,10 +23,10 @@ Action: TypeAlias = Callable[[Any], None]
 
 
 class Timeline:
-    """A queue of actions, each due at one moment. Actions of one moment happen as they were added.
+    """A queue of timed actions. Actions due at the same time run in insertion order.
 
-    That rule, and nothing that depends on memory addresses or hash order, decides between equals:
-    two runs that add the same actions perform the same ones.
+    Ties never depend on memory addresses or hash order, so two runs that add the same actions
+    perform them in the same order.
     """
 
     __slots__ = ("done", "heap", "now_ns", "number")
@@ -34,7 +34,7 @@ class Timeline:
     def __init__(self) -> None:
         self.now_ns = 0
         self.done = 0  # actions so far
-        # Links and nodes push to the heap themselves, as ``at`` does: a call costs as much as that.
+        # Links and nodes push to the heap directly: calling ``at`` would double the cost.
         self.heap: list[tuple[int, int, Action, Any]] = []
         self.number = count(1).__next__
 
@@ -47,7 +47,7 @@ class Timeline:
         self.at(self.now_ns + delay_ns, action, argument)
 
     def run(self, until_ns: int) -> None:
-        """Perform everything due up to ``until_ns``, and what that adds; then it is that time."""
+        """Perform all actions due by ``until_ns``, new ones included; then advance to that time."""
         heap = self.heap
         done = 0
         try:
@@ -66,18 +66,19 @@ class Timeline:
         return self.heap[0][0] if self.heap else None
 
 
-# At a time: Python 3.11 makes a function fast that is called often, not one that loops for long.
+# Virtual time per call of ``Timeline.run``: Python 3.11 optimises a function that is called often,
+# not one that loops for long.
 STRETCH_NS = 10_000_000
 
 T = TypeVar("T")
 
 
 class VirtualLoop:
-    """As much of an event loop as tasks, futures, locks and timeouts need."""
+    """The subset of an asyncio event loop that tasks, futures, locks and timeouts need."""
 
     def __init__(self, timeline: Timeline) -> None:
         self._timeline = timeline
-        self.as_asyncio = cast(asyncio.AbstractEventLoop, self)  # which knows of sockets, too
+        self.as_asyncio = cast(asyncio.AbstractEventLoop, self)  # the full type also has sockets
 
     def run(
         self,
@@ -87,8 +88,9 @@ class VirtualLoop:
     ) -> T:
         """Perform the actions of the timeline until ``main`` returns; return its result.
 
-        ``failed`` is called with what an action of somebody else raised, ``interrupted`` at a
-        KeyboardInterrupt, after which ``main`` is cancelled. Both see to it that ``main`` ends.
+        ``failed`` is called with any exception from an action outside ``main``. ``interrupted`` is
+        called on KeyboardInterrupt, after which ``main`` is cancelled. Both must ensure that
+        ``main`` ends.
         """
         with self.running(), no_step_for_ever(lambda: self._timeline.now_ns):
             task: asyncio.Task[T] = self.create_task(main)
@@ -108,15 +110,15 @@ class VirtualLoop:
 
     @contextmanager
     def running(self) -> Iterator[None]:
-        """While inside, asyncio takes this for the running loop."""
-        around = asyncio._get_running_loop()
+        """Make this asyncio's running loop within the context."""
+        previous = asyncio._get_running_loop()
         asyncio._set_running_loop(self.as_asyncio)
         try:
             yield
         finally:
-            asyncio._set_running_loop(around)
+            asyncio._set_running_loop(previous)
 
-    # What asyncio asks of a loop.
+    # The event loop interface that asyncio uses.
 
     def get_debug(self) -> bool:
         """Return False: nothing is slow in virtual time."""
@@ -135,7 +137,7 @@ class VirtualLoop:
     def call_soon(
         self, callback: Callable[..., object], *args: Any, context: Context | None = None
     ) -> asyncio.Handle:
-        """Call ``callback`` now, behind everything that is due already."""
+        """Call ``callback`` at the current time, after all actions that are already due."""
         handle = asyncio.Handle(callback, args, self.as_asyncio, context)
         self._timeline.after(0, _run, handle)
         return handle
@@ -161,7 +163,7 @@ class VirtualLoop:
         return self.call_later(when - self.time(), callback, *args, context=context)
 
     def _timer_handle_cancelled(self, handle: asyncio.TimerHandle) -> None:
-        """Leave it on the timeline, where it will do nothing."""
+        """Leave the cancelled timer on the timeline, where it will do nothing."""
 
     def call_exception_handler(self, context: dict[str, Any]) -> None:
         """Raise the error of a callback, so that none goes unseen."""
@@ -169,40 +171,40 @@ class VirtualLoop:
             raise context["exception"]
 
 
-PATIENCE_S = 1.5  # of processor time: a step of a node takes far less than a millisecond
-PROGRESS_NS = 20_000_000  # of virtual time within that: a second takes longer than a minute
+PATIENCE_S = 1.5  # watchdog interval in CPU time; a node's step takes far less than a millisecond
+PROGRESS_NS = 20_000_000  # least virtual time per interval; slower means over a minute per second
 
 
 @contextmanager
 def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
-    """While inside, a ``Replica`` that does not come to an end gets a TimeoutError where it is.
+    """Watchdog: within the context, raise TimeoutError inside a ``Replica`` that hangs.
 
-    Either one step of it lasts, or so much happens that the time at ``now_ns`` stands still. Only
-    the main thread can be interrupted so; others wait for ever.
+    A hang is either one endless step, or so many steps that ``now_ns`` barely advances. Only the
+    main thread can be interrupted; on other threads the watchdog does nothing.
     """
     if threading.current_thread() is not threading.main_thread():
         yield
         return
-    from replication.replica import ReplicaCore  # a browser has none, and no such signals
+    from replication.replica import ReplicaCore  # unavailable in a browser, as are these signals
 
-    now_ns = now_ns or count(0, PROGRESS_NS).__next__  # who plays by hand decides what passes
-    then_ns, steps, stood = now_ns(), 0, 0
+    now_ns = now_ns or count(0, PROGRESS_NS).__next__  # manual stepping: assume progress
+    then_ns, steps, stalls = now_ns(), 0, 0
 
     def look(number: int, frame: FrameType | None) -> None:
-        nonlocal then_ns, steps, stood
+        nonlocal then_ns, steps, stalls
         if sys.gettrace() is not None:
-            return  # somebody looks at it with a debugger
+            return  # a debugger is attached
         before, steps = steps, ReplicaCore.steps
         passed_ns = now_ns() - then_ns
         then_ns += passed_ns
-        stood = stood + 1 if passed_ns < PROGRESS_NS else 0
+        stalls = stalls + 1 if passed_ns < PROGRESS_NS else 0
         while frame is not None and frame.f_globals.get("__name__") != ReplicaCore.__module__:
             frame = frame.f_back
         if frame is None:
             return
         if steps == before:
             raise TimeoutError("this step does not end; is there an endless loop?")
-        if stood > 1:
+        if stalls > 1:
             raise TimeoutError(
                 "the replicas have so much to do that time stands still; does each message cause "
                 "more messages, or a timer the next one at once?"
@@ -246,7 +248,7 @@ class VirtualClock:
         return self._timeline.now_ns
 
     def soon_ns(self) -> int:
-        """Return the present: preparing takes no virtual time."""
+        """Return the current time: preparation takes no virtual time."""
         return self._timeline.now_ns
 
     def unix_ns(self) -> int:

@@ -1,9 +1,9 @@
 """Links between nodes, and between clients and nodes.
 
-A link between two nodes is a stream with one frame outstanding, as the real peer link: what queues
-up until the frame is acknowledged goes into the next one. Link faults come from the plan
-(``LinkRule``); they strike message by message (``node.gate``). Messages that were delayed on
-purpose travel on their own: a slow link is no narrow one, and with jitter they overtake each other.
+A link between two nodes is a stream with one frame in flight, like the real peer link: messages
+that queue up until the frame is acknowledged form the next one. Link faults come from the plan
+(``LinkRule``) and apply to each message (``node.gate``). Messages with an injected delay travel
+outside the frames, so latency does not limit bandwidth, and with jitter they overtake each other.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -22,25 +22,25 @@ from replication.protocol import NodeId
 from replication.simulation.loop import Timeline
 
 Deliver = Callable[[tuple[NodeId, Sequence[Message]]], None]
-Told = Callable[[Sequence[Message], int | None], None]  # with the time of arrival, if they arrive
+Told = Callable[[Sequence[Message], int | None], None]  # with the arrival time; None if lost
 
 
 DRAWN_AHEAD = 4
 
 
 class Way:
-    """One direction between two places: how long it takes now, and whether it arrives at all."""
+    """A one-way route between two endpoints: its current delay and message loss."""
 
     def __init__(self, delay: Delay, make_rng: Callable[[], Random]) -> None:
         self._make_rng = make_rng
         self._rng: Random | None = None
-        self._ahead: list[float] | None = None  # what it will draw first, the last one first
+        self._ahead: list[float] | None = None  # pre-drawn random numbers, in reverse order
         self.draw = _constant(delay) if isinstance(delay, Constant) else delay.sampler(self.rng)
-        self.gate: Gate | None = None  # while a fault is in force
+        self.gate: Gate | None = None  # while a fault is active
 
     @property
     def rng(self) -> Random:
-        """The generator of this way, made on demand: it takes 2.5 KB."""
+        """This route's random generator, created on demand because it takes 2.5 KB."""
         if self._rng is None:
             self._rng = self._make_rng()
             if self._ahead is not None:
@@ -49,7 +49,7 @@ class Way:
         return self._rng
 
     def chance(self) -> float:
-        """Return ``rng.random()``, at first without keeping the generator.
+        """Return ``rng.random()``; the first few numbers are pre-drawn, to keep no generator.
 
         Most of the links in a large cluster carry a message or two.
         """
@@ -87,20 +87,20 @@ class VirtualLink(Way):
         self._timeline = timeline
         self._settings = settings
         self._totals = totals
-        self.messages = 0  # sent, like the next two
+        self.messages = 0  # counters of sent messages, bytes and frames
         self.bytes = 0
         self.frames = 0
         self._bandwidth = settings.bandwidth_bytes_per_second
         self._weighs = settings.count_bytes or self._bandwidth > 0
         self._unsteady = settings.loss > 0 or settings.duplicate > 0 or settings.reorder > 0
-        self.told: Told | None = None  # of what is sent
-        self.waiting: list[Message] = []  # for the frame in flight to be acknowledged
-        self._free_ns = 0  # when that is
-        self.down_until_ns = 0  # the connection is being made: what is sent meanwhile is lost
+        self.told: Told | None = None  # observer of sent messages
+        self.waiting: list[Message] = []  # queued until the frame in flight is acknowledged
+        self._free_ns = 0  # when that acknowledgement arrives
+        self.down_until_ns = 0  # reconnecting until then; messages sent earlier are lost
         self._last_arrival_ns = 0
 
     def ship(self, leave_ns: int) -> None:
-        """Send what waits as one frame at ``leave_ns``, or once the frame before is acknowledged.
+        """Send ``waiting`` as one frame at ``leave_ns``, or once the last one is acknowledged.
 
         To be called once after messages were added to an empty ``waiting``.
         """
@@ -141,7 +141,7 @@ class VirtualLink(Way):
         )
 
     def arrival_ns(self, leave_ns: int, trip_ns: int) -> int:
-        """Return when a message would arrive that left then and took so long, faults apart."""
+        """Return a message's arrival time, ignoring faults other than a fixed delay."""
         fault = None if self.gate is None else self.gate.fault
         distance_ns = 0 if fault is None else fault.delay_ns
         return max(max(leave_ns, self._free_ns) + trip_ns, self._last_arrival_ns) + distance_ns
@@ -156,7 +156,7 @@ class VirtualLink(Way):
             self.ship(self._timeline.now_ns)
 
     def _stricken(self, messages: Sequence[Message], arrival_ns: int) -> list[Message]:
-        """Return the messages that stay in the frame; late ones and copies travel alone."""
+        """Apply faults; return the messages left in the frame. Late ones and copies go alone."""
         settings, gate = self._settings, self.gate
         draw = self.chance if self._rng is None else self._rng.random
         steady: list[Message] = []
@@ -197,15 +197,15 @@ class VirtualLink(Way):
 
 
 def _weight(message: Message, gate: Gate) -> int:
-    """Return the size of a message where it matters: measuring it is slow."""
+    """Return a message's size if the link is throttled, else 0: measuring it is slow."""
     return message.ByteSize() if gate.fault is not None and gate.fault.bytes_per_s else 0
 
 
-_constant = cache(lambda delay: delay.sampler(Random(0)))  # which draws nothing
+_constant = cache(lambda delay: delay.sampler(Random(0)))  # a constant delay needs no randomness
 
 
 class Network:
-    """Every way there is, and the faults in force on it."""
+    """All routes between nodes and clients, and their active faults."""
 
     def __init__(self, timeline: Timeline, settings: NetworkSettings, seed: int) -> None:
         self._timeline = timeline
@@ -213,19 +213,19 @@ class Network:
         self._seed = seed
         self._totals = LinkTotals()
         self._ways: dict[tuple[str, str], Way] = {}
-        self._faults: dict[tuple[str, ...], Fault] = {}  # in force
-        self._gates: dict[tuple[str, str], Gate] = {}  # of ways that ever had one
+        self._faults: dict[tuple[str, ...], Fault] = {}  # active
+        self._gates: dict[tuple[str, str], Gate] = {}  # of every route that ever had a fault
 
     def link(self, sender: NodeId, receiver: NodeId, deliver: Deliver) -> VirtualLink:
         """Make the link between two nodes; once per ordered pair."""
         make_rng = partial(stream, self._seed, f"network:{sender}>{receiver}")
-        made = VirtualLink(sender, deliver, self._timeline, self._settings, make_rng, self._totals)
-        self._ways[sender, receiver] = made
+        link = VirtualLink(sender, deliver, self._timeline, self._settings, make_rng, self._totals)
+        self._ways[sender, receiver] = link
         self._close_gate(sender, receiver)
-        return made
+        return link
 
     def totals(self) -> LinkTotals:
-        """Return what went between nodes so far."""
+        """Return the totals of the traffic between nodes so far."""
         links = [way for way in self._ways.values() if isinstance(way, VirtualLink)]
         return LinkTotals(
             messages=sum(link.messages for link in links),
@@ -239,29 +239,29 @@ class Network:
         return {link: way.bytes for link, way in self._ways.items() if isinstance(way, VirtualLink)}
 
     def way(self, source: str, destination: str) -> Way:
-        """Return the way from one place to another; a client's is made when it is first used."""
-        found = self._ways.get((source, destination))
-        if found is None:
+        """Return the route between two endpoints; a client's is created on first use."""
+        route = self._ways.get((source, destination))
+        if route is None:
             make_rng = partial(stream, self._seed, f"network:{source}>{destination}")
-            found = Way(self._settings.clients, make_rng)
-            self._ways[source, destination] = found
+            route = Way(self._settings.clients, make_rng)
+            self._ways[source, destination] = route
             self._close_gate(source, destination)
-        return found
+        return route
 
     def set_rules(self, rules: Iterable[LinkRule]) -> None:
-        """Put exactly these rules in force."""
+        """Replace the active link faults with these rules."""
         before, self._faults = self._faults, by_link(rules, "source", "destination")
         for way in {**before, **self._faults}:
             if before.get(way) != self._faults.get(way):
                 self._close_gate(*way)
 
     def struck(self, verb: str, links: Iterable[tuple[str, str]]) -> dict[tuple[str, str], int]:
-        """Return how many messages were ``verb`` by faults on each of ``links`` so far."""
+        """Return the gate counter named ``verb`` (such as "dropped") for each of ``links``."""
         gates = self._gates
         return {link: getattr(gates[link], verb) if link in gates else 0 for link in links}
 
     def _close_gate(self, source: str, destination: str) -> None:
-        """Make the gate of a way, if it is in use, apply the faults in force."""
+        """Apply the active fault, or none, to a route, if that route exists."""
         way, fault = self._ways.get((source, destination)), self._faults.get((source, destination))
         if way is None:
             return

@@ -1,7 +1,7 @@
 """One node: a core, its disk, its clock and one thread of processing, in virtual time.
 
-It keeps the four duties of ``replication.protocol`` the way the real host does: a turn takes
-everything that has arrived, asks the core to flush, and hands the effects over in order.
+It fulfils the four duties of ``replication.protocol`` as the real host does: a turn processes all
+inputs that have arrived, asks the core to flush, and performs the effects in order.
 """
 
 from collections.abc import Callable, Sequence
@@ -28,14 +28,14 @@ from replication.v1 import event_pb2
 if TYPE_CHECKING:
     from replication.simulation.world import World
 
-# Any fixed moment does; a virtual world must not ask what time it is outside.
+# An arbitrary fixed time: a deterministic simulation must not read the real clock.
 WALL_START_NS = 1_700_000_000 * 1_000_000_000
 
 Frame: TypeAlias = tuple[NodeId, Sequence[Message]]
 
 
 class VirtualNode:
-    """A place in the cluster. It outlives its processes; ``life`` counts them."""
+    """One node of the cluster. It outlives its processes; ``life`` counts their starts."""
 
     def __init__(self, name: NodeId, world: "World") -> None:
         settings, seed = world.settings, world.seed
@@ -51,9 +51,9 @@ class VirtualNode:
         self.alive = False
         self.paused = False
         self.core: Core | None = None
-        self.busy_ns = 0  # what processing has cost, over all lives
-        self.refused = 0  # operations, for want of room
-        self.dropped = 0  # messages of peers, likewise
+        self.busy_ns = 0  # total processing time, across restarts
+        self.refused = 0  # operations rejected because of overload or shutdown
+        self.dropped = 0  # peer messages dropped because of a full inbox or a long pause
         self.timeline, self.events, self.watcher = world.timeline, world.events, world.watcher
         self._settings = settings.processor
         self._rng = stream(seed, f"host:{name}")
@@ -66,17 +66,17 @@ class VirtualNode:
     def _forget(self) -> None:
         """Reset the memory of a process."""
         self._frames: list[Frame] = []  # wait for the next turn
-        self._requests: list[tuple[int, Request, int]] = []  # likewise, and since when
+        self._requests: list[tuple[int, Request, int]] = []  # likewise, with arrival times
         self.calls: dict[int, Call] = {}  # accepted and not yet answered
         self._next_request = 1
         self._turn_due = False
         self._busy_until_ns = 0
         self._wake_ns: int | None = None  # on the core's clock
-        self._alarm_ns: int | None = None  # when the timer goes off, on the world's
+        self._alarm_ns: int | None = None  # when the timer fires, in true virtual time
         self._resumed = False
         self.draining = False  # takes no new operations; those in flight may end
 
-    # Life and death.
+    # Process lifecycle.
 
     def start(self) -> None:
         """Start a process on the contents of the disk."""
@@ -106,7 +106,7 @@ class VirtualNode:
     def kill(self, lose_unsynced: bool = False, torn: bool = True) -> int:
         """End the process at once; return how many commits its disk lost (see ``Disk.crash``).
 
-        Clients that wait for an answer learn that the connection broke, peers learn nothing.
+        Waiting clients see a broken connection; peers are not notified.
         """
         assert self.alive, f"{self.name} does not run"
         assert self._performer is not None, "a living node has a performer"
@@ -127,7 +127,7 @@ class VirtualNode:
         return lost
 
     def freeze_for_good(self) -> None:
-        """The simulation is over: this node takes nothing more, and nothing leaves it."""
+        """Freeze the node at the end of the simulation: no more inputs or outputs."""
         self.alive = False
         if self._performer is not None:
             self._performer.closed = True
@@ -140,14 +140,14 @@ class VirtualNode:
         return self.disk.wipe()
 
     def pause(self) -> None:
-        """Stop the process; time and the network go on, inputs queue up."""
+        """Pause the process; time and the network continue, and inputs queue up."""
         assert self._performer is not None, "a living node has a performer"
         self.paused = True
         self._paused_ns = self.timeline.now_ns
         self._performer.frozen = True
 
     def resume(self) -> int:
-        """Let it go on: everything that queued up is there at once, and every timer is due.
+        """Resume the process: all queued inputs arrive at once, and overdue timers fire.
 
         Returns how long it was paused.
         """
@@ -160,7 +160,7 @@ class VirtualNode:
         return self.timeline.now_ns - self._paused_ns
 
     def set_disk(self, state: DiskState) -> None:
-        """Put the disk wrong, or right."""
+        """Inject or heal a disk fault."""
         disk, performer = self.disk, self._performer
         before_stalled, before_full = disk.stalled, disk.full
         disk.slow_ns, disk.stalled, disk.full = state.slow_ns, state.stalled, state.full
@@ -179,31 +179,31 @@ class VirtualNode:
 
     @property
     def idle(self) -> bool:
-        """Whether nothing waits, neither an operation nor a write."""
+        """Whether no operation, message or write is pending."""
         assert self._performer is not None, "a living node has a performer"
         return not (self.calls or self._frames or self._performer.syncing)
 
-    # What probes see.
+    # For probes.
 
     @property
     def next_turn_ns(self) -> int:
-        """When the core would have what arrives now."""
+        """When the core would process an input that arrives now."""
         return max(self._busy_until_ns, self.timeline.now_ns) + self._settings.turn_ns
 
     @property
     def last_sync(self) -> tuple[int, int]:
-        """When the last sync of this life began and ended; now, if nothing waits for the disk."""
+        """When this process's last sync began and ended; now for both if syncing is off."""
         if self._performer is None or not self.disk.syncs:
             return self.timeline.now_ns, self.timeline.now_ns
         return self._performer.last_sync
 
     def after_writes(self, call: Callable[[], None]) -> None:
-        """Call when what the core sends now would leave."""
+        """Run ``call`` once all writes made so far are durable, in order with the effects."""
         assert self._performer is not None, "a living node has a performer"
         self._performer.after_writes(call)
 
     def disk_failed(self) -> None:
-        """End a process that cannot write: it could not keep its promises."""
+        """End a process that cannot write: it could not keep its guarantees."""
         self._observe(event_pb2.NodeStopping(reason="the disk is full"))
         self.kill()
 
@@ -216,7 +216,7 @@ class VirtualNode:
     # Inputs.
 
     def take_frame(self, frame: Frame) -> None:
-        """Messages of a peer have arrived."""
+        """Queue a frame of peer messages for the next turn, or drop it."""
         if not self.alive:
             return
         now_ns = self.timeline.now_ns
@@ -229,7 +229,7 @@ class VirtualNode:
             return
         frames.append(frame)
         if not self._turn_due and not self.paused:
-            # As ``_plan_turn``: this is where most of the turns begin.
+            # ``_plan_turn``, inlined because most turns begin here.
             self._turn_due = True
             timeline = self.timeline
             busy_ns = self._busy_until_ns
@@ -237,7 +237,7 @@ class VirtualNode:
             heappush(timeline.heap, (when_ns, timeline.number(), self._turn, self.life))
 
     def take_call(self, call: Call) -> None:
-        """An operation of a client has arrived."""
+        """Queue a client's operation for the next turn, or reject it."""
         now_ns = self.timeline.now_ns
         if not self.alive:
             call.answer(call, now_ns, Unreachable(self.name))
@@ -256,12 +256,12 @@ class VirtualNode:
             self._plan_turn()
 
     def _plan_turn(self) -> None:
-        """Plan a turn; it takes all inputs that arrive until then."""
+        """Schedule a turn; it processes all inputs that arrive until then."""
         self._turn_due = True
         self.timeline.at(self.next_turn_ns, self._turn, self.life)
 
     def _turn(self, life: int) -> None:
-        """Give the core everything that has arrived, and the time if it is due."""
+        """Pass all queued inputs to the core, and wake it if its timer is due."""
         if life != self.life or not self.alive:
             return
         self._turn_due = False
@@ -320,20 +320,20 @@ class VirtualNode:
         if self.watcher is not None:
             token = self.watcher.stepped(self.name, core, effects)
             if token is not None:
-                # Right behind the last write: an answer in the same step rests on it already.
-                behind = len(effects)
-                while behind and type(effects[behind - 1]) is not Persist:
-                    behind -= 1
+                # Directly after the last write: a reply in the same step already depends on it.
+                position = len(effects)
+                while position and type(effects[position - 1]) is not Persist:
+                    position -= 1
                 released = partial(self.watcher.released, self.name, core, token)
-                effects.insert(behind, released)  # type: ignore[arg-type]
+                effects.insert(position, released)  # type: ignore[arg-type]
         if effects:
             self._performer.perform(effects, leave_ns)  # type: ignore[union-attr]
             if self._progress is not None and Persist in map(type, effects):
                 self._report_progress(everything=False)
         wake_ns, before_ns = core.wake_at(), self._wake_ns
         self._wake_ns = wake_ns
-        # A timer that is set too early stays: going off for nothing is cheaper than being set anew
-        # for every message.
+        # A timer that is set too early stays: a spurious wake-up is cheaper than re-arming it for
+        # every message.
         if self._alarm_ns is None or before_ns is None or wake_ns is None or wake_ns < before_ns:
             self._arm()
 
@@ -349,7 +349,7 @@ class VirtualNode:
     # Time.
 
     def _arm(self) -> None:
-        """See that a timer goes off when the core wants to be woken, or before."""
+        """Make sure that a timer fires no later than the core's wake-up time."""
         if self._wake_ns is None:
             return
         now_ns = self.timeline.now_ns
@@ -364,7 +364,7 @@ class VirtualNode:
             return
         self._alarm_ns = None
         if self.paused or self._turn_due:
-            return  # the turn to come looks at the time
+            return  # the next turn checks the timer
         if self._wake_ns is None or self._wake_ns > self.clock.local_ns(when_ns):
             self._arm()
         elif self._busy_until_ns > when_ns:
@@ -373,7 +373,7 @@ class VirtualNode:
             self._turn(life)
 
     def set_clock(self, fault: ClockFault) -> None:
-        """Put the clocks wrong, or right; the timer is set by their new rate."""
+        """Inject or heal a clock fault, and re-arm the timer for the new clock rate."""
         self.clock.set(self.timeline.now_ns, fault)
         if self.watcher is not None:
             self.watcher.clock_runs(self.name, self.clock.ppm)

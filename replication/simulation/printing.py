@@ -1,7 +1,7 @@
-"""What replicas hold and send, as short text.
+"""Formats replica state and messages as short text.
 
-A version is ``⟦its write⟧``. Printing runs code of whoever wrote the protocol (``__repr__``), so it
-is done where that runs.
+A version is printed as ``⟦write id⟧``. Printing runs the protocol author's code (``__repr__``), so
+it is done in the process that runs the protocol.
 """
 
 from collections.abc import Iterator, Mapping
@@ -14,25 +14,25 @@ from google.protobuf.message import Message
 from replication.replica import Request, Value
 
 TEXT_MAX = 160
-SHORT = 60  # of a field among others
-PARTS_MAX = 2_000  # of a field
+SHORT = 60  # maximum length of a field that is shown among others
+PARTS_MAX = 2_000  # maximum entries compared per field
 CHANGES_MAX = 5
-FEW = 4  # parts of a field are shown together
-_OWN = {"me", "members", "peers", "random", "disk", "now_ns", "wall_ns"}  # of every replica
+FEW = 4  # a collection with more entries is shown as a count
+_OWN = {"me", "members", "peers", "random", "disk", "now_ns", "wall_ns"}  # built-in fields
 _STATUS = {"term", "leader", "last_index", "commit_index", "applied_index"}
-_LIFE = 1 << 32  # so many requests has a life of a replica (``replication.protocol``)
+_LIFE = 1 << 32  # request numbers per process lifetime of a replica (``replication.protocol``)
 
 
 class Printer:
     """Prints values so that equal runs give equal text."""
 
     def __init__(self, data: bool = False) -> None:
-        """With ``data`` a version is called by what was written, and not by its write."""
+        """With ``data``, a version is shown as its value instead of its write id."""
         self._data = data
-        self.lives: set[int] = set()  # of replicas: the numbers of requests begin with them
+        self.lives: set[int] = set()  # process lifetimes: the high bits of request numbers
 
     def text(self, value: object, name: str = "") -> str:
-        """Return a value in a line."""
+        """Return a value as one line of text."""
         return cut(self._whole(value, name))
 
     def _whole(self, value: object, name: str = "", depth: int = 0) -> str:
@@ -51,11 +51,11 @@ class Printer:
                 deleted = "" if value.data is not None else " (a delete)"
                 return f"⟦{value.writer}:{value.number}⟧{deleted}"
             case Request():
-                what = "read" if value.value is None else f"write {inner(value.value)} to"
-                return f"{what} {value.key}"
+                action = "read" if value.value is None else f"write {inner(value.value)} to"
+                return f"{action} {value.key}"
             case msgspec.Struct():
-                fields = ((each, getattr(value, each)) for each in value.__struct_fields__)
-                inside = ", ".join(f"{each}={inner(held, each)}" for each, held in fields)
+                fields = ((attr, getattr(value, attr)) for attr in value.__struct_fields__)
+                inside = ", ".join(f"{attr}={inner(member, attr)}" for attr, member in fields)
                 return f"{type(value).__name__}({inside})"
             case bool():
                 return repr(value)
@@ -77,10 +77,12 @@ class Printer:
             return f"({type(error).__name__} in its __repr__)"
 
     def message(self, body: object) -> tuple[str, list[tuple[str, str]]]:
-        """Return what a message is called, and its fields."""
+        """Return a message's name and its fields."""
         if isinstance(body, msgspec.Struct):
             names = body.__struct_fields__
-            return type(body).__name__, [(e, self.text(getattr(body, e), e)) for e in names]
+            return type(body).__name__, [
+                (attr, self.text(getattr(body, attr), attr)) for attr in names
+            ]
         assert isinstance(body, Message), "nodes send these"
         name = type(body).__name__
         if "kind" in body.DESCRIPTOR.oneofs_by_name and (kind := body.WhichOneof("kind")):
@@ -89,25 +91,25 @@ class Printer:
         if fields and all(field.is_repeated for field, _ in fields):  # a batch
             name = " and ".join(field.name for field, _ in fields)
         plain = [(field.name, value) for field, value in fields if isinstance(value, int | str)]
-        return name.replace("_", " "), [(each, self.text(value, each)) for each, value in plain]
+        return name.replace("_", " "), [(attr, self.text(value, attr)) for attr, value in plain]
 
     def parts(self, it: object) -> dict[str, str]:
-        """Return all that a replica knows, entry by entry, to be compared."""
-        found: dict[str, str] = {}
+        """Return a replica's state entry by entry, for comparison."""
+        texts: dict[str, str] = {}
         for name, value in self._known(it):
             if isinstance(value, Mapping):
                 last = islice(reversed([*value.items()]), PARTS_MAX)
-                found |= {f"{name}[{self.text(key)}]": self.text(each) for key, each in last}
+                texts |= {f"{name}[{self.text(key)}]": self.text(item) for key, item in last}
             elif isinstance(value, list):
                 first = max(0, len(value) - PARTS_MAX)
                 entries = enumerate(value[first:], first)
-                found |= {f"{name}[{place}]": self.text(each) for place, each in entries}
+                texts |= {f"{name}[{place}]": self.text(item) for place, item in entries}
             else:
-                found[name] = self.text(value, name)
-        return found
+                texts[name] = self.text(value, name)
+        return texts
 
     def state(self, it: object) -> list[tuple[str, str]]:
-        """Return what a replica knows, a line for each field."""
+        """Return a summary of a replica's state, one line per field."""
         return [
             (name, f"{len(value):,} entries")
             if isinstance(value, Mapping | list | set) and len(value) > FEW
@@ -116,38 +118,40 @@ class Printer:
         ]
 
     def _known(self, it: object) -> list[tuple[str, Any]]:
-        if isinstance(it, Message):  # the status of a core that is no ``Replica``
-            return [(each.name, held) for each, held in it.ListFields() if each.name in _STATUS]
+        if isinstance(it, Message):  # the status of a core that is not a ``Replica``
+            return [
+                (field.name, value) for field, value in it.ListFields() if field.name in _STATUS
+            ]
         leads = getattr(it, "term", 0) or getattr(it, "leader", "")
         hidden = _OWN if leads else _OWN | {"role", "term", "leader"}
         fields = vars(it).items()
-        return [(name, held) for name, held in fields if name not in hidden and name[0] != "_"]
+        return [(name, value) for name, value in fields if name not in hidden and name[0] != "_"]
 
 
 def differences(
     before: dict[str, str], after: dict[str, str], key: str | None = None
 ) -> list[tuple[str, str, str]]:
-    """Return what has changed between two looks (``parts``); first what is about ``key``."""
-    changed = [each for each in {**before, **after} if before.get(each) != after.get(each)]
-    changed.sort(key=lambda each: f"[{key}]" not in each)
+    """Return the changes between two results of ``parts``, those about ``key`` first."""
+    changed = [name for name in {**before, **after} if before.get(name) != after.get(name)]
+    changed.sort(key=lambda name: f"[{key}]" not in name)
     return [
-        (each, before.get(each, "nothing"), after.get(each, "nothing"))
-        for each in changed[:CHANGES_MAX]
+        (name, before.get(name, "nothing"), after.get(name, "nothing"))
+        for name in changed[:CHANGES_MAX]
     ]
 
 
 def _listed(around: str, parts: Iterator[str]) -> str:
     shown, size = [], 0
-    for each in parts:
-        shown.append(each)
-        size += len(each)
+    for part in parts:
+        shown.append(part)
+        size += len(part)
         if size > TEXT_MAX:
             break
     return around[0] + ", ".join(shown) + around[1]
 
 
 def cut(text: str, most: int = TEXT_MAX) -> str:
-    """Cut a text that is too long, and no name of a version in two."""
+    """Truncate a long text without splitting a version's name."""
     if len(text) <= most:
         return text
     kept = text[: most - 1]
@@ -157,6 +161,8 @@ def cut(text: str, most: int = TEXT_MAX) -> str:
 
 
 def ids(held: object) -> tuple[str, ...]:
-    """Return the writes whose versions a replica holds under a key: one, or siblings."""
+    """Return the write ids of a key's stored value: one version, or siblings."""
     versions = held if isinstance(held, list) else [held]
-    return tuple(f"{each.writer}:{each.number}" for each in versions if isinstance(each, Value))
+    return tuple(
+        f"{version.writer}:{version.number}" for version in versions if isinstance(version, Value)
+    )

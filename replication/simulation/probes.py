@@ -1,7 +1,7 @@
-"""Probes of a simulated cluster: how long a message would take just now.
+"""Latency probes of a simulated cluster: how long a message would take at a given time.
 
-They look and touch nothing: what is random about them has a stream of its own, and nobody waits for
-them. So a run with probes is the same run, and a seed that fails without them fails with them.
+Probes have no side effects: they use their own random stream, and nothing waits for them. So a run
+is the same with and without probes, and a failing seed fails either way.
 """
 
 from functools import partial
@@ -16,7 +16,7 @@ INTERVAL_NS = 2_000_000  # on average
 
 
 class Probes:
-    """Sends a probe now and then from some node to some other, from the first moment on."""
+    """Sends probes between random nodes at random times, from the start of the run."""
 
     def __init__(self, world: World) -> None:
         self.found: list[peer_pb2.Probe] = []
@@ -36,7 +36,7 @@ class Probes:
         self._world.timeline.after(self._rng.randrange(2 * INTERVAL_NS), self._begin)
 
     def _begin(self, _: None) -> None:
-        """Be an operation that has just come to some node."""
+        """Start a probe as if an operation had just arrived at a random node."""
         self._later()
         world = self._world
         now_ns = world.now_ns

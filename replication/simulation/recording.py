@@ -1,10 +1,10 @@
-"""Records the steps of a run: which message led to which.
+"""Records the steps of a run, and which message caused which.
 
-A ``Recorder`` goes with ``simulate``, and nothing of it runs without one. It stands around each
-core (``replication.protocol.Core``) and sees the messages (``Traffic`` in
-``replication.simulation.watching``). Equal runs have equal steps. So a first recording tells which
-steps matter, and a second one looks at the replicas in these alone: to print their fields at every
-step would take seconds.
+A ``Recorder`` is passed to ``simulate``; without one, none of this code runs. It wraps each core
+(``replication.protocol.Core``) and sees the messages (``Traffic`` in
+``replication.simulation.watching``). Equal runs have equal steps, so a first recording finds the
+steps that matter, and a second one inspects the replicas in those steps only: printing their fields
+at every step would take seconds.
 """
 
 import linecache
@@ -56,7 +56,7 @@ class Look:
 
     before: dict[str, str] = field(default_factory=dict)
     after: dict[str, str] = field(default_factory=dict)
-    state: list[tuple[str, str]] = field(default_factory=list)  # afterwards, in short
+    state: list[tuple[str, str]] = field(default_factory=list)  # summary after the step
     code: str = ""  # the line that answered, or raised
     raised: str = ""  # the class of the error
 
@@ -67,46 +67,45 @@ class Recorder:
     def __init__(
         self, keys: Collection[str] = (), looks: Collection[int] = (), most: int | None = None
     ) -> None:
-        """``looks`` are the numbers of the steps at which to look at the replica. A run of more
-        than ``most`` steps ends there.
-        """
+        """Inspect the replica at the step numbers in ``looks``; abort after ``most`` steps."""
         self.most = most
         self.keys = keys
         self.steps: deque[Step] = deque(maxlen=STEPS_MAX)
-        self.looks = {each: Look() for each in looks}
+        self.looks = {number: Look() for number in looks}
         self.printer = Printer()
-        self.now_ns: Callable[[], int] = lambda: 0  # of the world
+        self.now_ns: Callable[[], int] = lambda: 0  # virtual time
         self.count = 0
         self.nodes: list[NodeId] = []
-        self.cores: dict[NodeId, _Recorded] = {}  # of the last life of each node
+        self.cores: dict[NodeId, _Recorded] = {}  # the latest core of each node
         self._messages: OrderedDict[tuple[int, str], Message] = OrderedDict()
         self._numbers = 0
 
     def around(self, create: Create) -> Create:
-        """Return what makes the same cores, each with this recorder around it."""
+        """Return a factory that wraps each core from ``create`` for recording."""
 
         def create_recorded(membership: Membership, settings: Any, random: Random) -> Core:
             self.nodes = self.nodes or [*membership.members]
             core = create(membership, settings, random)
-            made = self.cores[membership.node] = _Recorded(core, membership.node, self)
-            return made
+            recorded = self.cores[membership.node] = _Recorded(core, membership.node, self)
+            return recorded
 
         return create_recorded
 
-    # Messages, as ``Traffic`` has it. They travel as objects, so these join both ends.
+    # The ``Traffic`` interface. Messages travel as objects, so object identity matches a send to
+    # its receipt.
 
     def sent(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Body], at_ns: int | None
     ) -> None:
-        """A frame has left, or was lost on its way."""
-        for each in messages:
-            self._left(self._messages.get((id(each), receiver)), at_ns)
+        """Record that a frame was sent or lost."""
+        for body in messages:
+            self._left(self._messages.get((id(body), receiver)), at_ns)
 
     def asked(self, client: str, node: NodeId, body: RequestBody, at_ns: int | None) -> None:
-        """A client asks."""
-        asked = self.message(client, node, body)
-        asked.keys = () if isinstance(body, CommandRequest) else keys_of(body)
-        self._left(asked, at_ns)
+        """Record a client's request."""
+        request = self.message(client, node, body)
+        request.keys = () if isinstance(body, CommandRequest) else keys_of(body)
+        self._left(request, at_ns)
 
     def answered(
         self,
@@ -116,7 +115,7 @@ class Recorder:
         leave_ns: int,
         at_ns: int | None,
     ) -> None:
-        """A client is answered."""
+        """Record the response to a client."""
         answer = self._messages.get((id(result), ""))
         if answer is not None:
             answer.receiver, answer.left_ns = client, leave_ns
@@ -129,27 +128,27 @@ class Recorder:
                 message.arrivals.append(at_ns)
 
     def message(self, sender: str, receiver: str, body: Any) -> Message:
-        """Note what is sent. Keeping the object sees to it that nothing else gets its identity."""
-        made = Message(self._numbers, sender, receiver, self.now_ns(), body)
+        """Record a message. Keeping a reference to ``body`` prevents reuse of its ``id``."""
+        message = Message(self._numbers, sender, receiver, self.now_ns(), body)
         self._numbers += 1
-        self._messages[id(body), receiver] = made
+        self._messages[id(body), receiver] = message
         if len(self._messages) > MESSAGES_MAX:
             self._messages.popitem(last=False)
-        return made
+        return message
 
     def content(self, body: Any) -> Any:
-        """Return what a message says, as its sender wrote it."""
+        """Return a message body, decoded if it comes from a ``Replica``."""
         core = next(iter(self.cores.values())).core
         packed = isinstance(core, ReplicaCore) and isinstance(body, BytesValue)
         return core.decoder.decode(body.value) if packed else body  # type: ignore[attr-defined]
 
     def taken(self, node: NodeId, body: Any) -> Message | None:
-        """Return the message that a node has got."""
+        """Return the recorded message whose ``body`` was delivered to ``node``."""
         return self._messages.get((id(body), node))
 
 
 class _Recorded:
-    """A core that tells a recorder of every step."""
+    """A wrapper around a core that reports every step to a recorder."""
 
     def __init__(self, core: Core, node: NodeId, recorder: Recorder) -> None:
         self.core, self._node, self._recorder = core, node, recorder
@@ -163,12 +162,12 @@ class _Recorded:
         return self._step(lambda: self.core.start(now, saved), starts=True)
 
     def receive(self, now: Instant, sender: NodeId, message: Body) -> list[Effect]:
-        took = self._recorder.taken(self._node, message)
-        return self._step(lambda: self.core.receive(now, sender, message), took)
+        received = self._recorder.taken(self._node, message)
+        return self._step(lambda: self.core.receive(now, sender, message), received)
 
     def submit(self, now: Instant, request_id: int, request: Request) -> list[Effect]:
-        took = self._recorder.taken(self._node, request.body)
-        return self._step(lambda: self.core.submit(now, request_id, request), took)
+        received = self._recorder.taken(self._node, request.body)
+        return self._step(lambda: self.core.submit(now, request_id, request), received)
 
     def wake(self, now: Instant) -> list[Effect]:
         timers = self._replica._timers if self._replica else {}
@@ -177,7 +176,7 @@ class _Recorded:
 
     def flush(self, now: Instant) -> list[Effect]:
         effects = self.core.flush(now)
-        if effects:  # they belong to what was done before
+        if effects:  # they belong to the previous step
             self._note(self._last, effects)
         return effects
 
@@ -203,43 +202,43 @@ class _Recorded:
         recorder = self._recorder
         if step.starts and isinstance(self.core, ReplicaCore):
             recorder.printer.lives.add(self.core.life)
-        for each in effects:
-            if type(each) is Send:
-                step.sent.append(recorder.message(self._node, each.to, each.message))
-            elif type(each) is Reply:
-                step.answers.append(recorder.message(self._node, "", each.result))
-            elif type(each) is Observe and each.event.HasField("role_changed"):
-                changed = event_record(each.event)[1]
-                does = {"leader": "leads", "candidate": "stands in"}.get(changed["role"])
-                step.role = f"{does} term {changed['term']}" if does else ""
+        for effect in effects:
+            if type(effect) is Send:
+                step.sent.append(recorder.message(self._node, effect.to, effect.message))
+            elif type(effect) is Reply:
+                step.answers.append(recorder.message(self._node, "", effect.result))
+            elif type(effect) is Observe and effect.event.HasField("role_changed"):
+                changed = event_record(effect.event)[1]
+                verb = {"leader": "leads", "candidate": "stands in"}.get(changed["role"])
+                step.role = f"{verb} term {changed['term']}" if verb else ""
         if self._replica:
             self.holds(step)
-        elif step.number in recorder.looks:  # to ask a core for its contents takes long
+        elif step.number in recorder.looks:  # listing a core's contents is slow
             for other in recorder.cores.values():
                 other.holds(step)
 
     def holds(self, step: Step) -> None:
-        """Note which versions this node holds, if others than when it was looked at last."""
+        """Record in ``step`` the versions that this node stores, if they have changed."""
         for key in self._recorder.keys:
             if self._replica:
                 values = self._replica.values
-                kept = values.get(key) if isinstance(values, dict) else None
-                if kept is self._kept.get(key) and not (step.starts or isinstance(kept, list)):
-                    continue  # a value does not change
-                self._kept[key] = kept
-            held = ids(kept) if self._replica else self._versions(key)
-            if step.starts or held != self._held.get(key, ()):
-                self._held[key] = step.holds[self._node, key] = held
+                stored = values.get(key) if isinstance(values, dict) else None
+                if stored is self._kept.get(key) and not (step.starts or isinstance(stored, list)):
+                    continue  # values are immutable
+                self._kept[key] = stored
+            versions = ids(stored) if self._replica else self._versions(key)
+            if step.starts or versions != self._held.get(key, ()):
+                self._held[key] = step.holds[self._node, key] = versions
 
     def _versions(self, key: str) -> tuple[str, ...]:
-        found = next((each for each in self.core.contents() if each.key == key), None)
-        names = [each.write_id for each in found.versions] if found else []
-        return tuple(f"{each.client_id}:{each.sequence}" for each in names)
+        contents = next((entry for entry in self.core.contents() if entry.key == key), None)
+        write_ids = [version.write_id for version in contents.versions] if contents else []
+        return tuple(f"{write_id.client_id}:{write_id.sequence}" for write_id in write_ids)
 
     def _looked(self, step: Step, call: Callable[[], list[Effect]]) -> list[Effect]:
-        """Do a step and look at the replica before and after, also if it raises."""
-        printer, it = self._recorder.printer, self._replica or self.core.status()
-        look = self._recorder.looks[step.number] = Look(printer.parts(it))
+        """Run a step and capture the replica's state before and after, even if it raises."""
+        printer, subject = self._recorder.printer, self._replica or self.core.status()
+        look = self._recorder.looks[step.number] = Look(printer.parts(subject))
 
         def watch(frame: FrameType, event: str, _: object) -> None:
             if event == "call" and frame.f_code in _TELLS and frame.f_back is not None:
@@ -253,8 +252,8 @@ class _Recorded:
             raise
         finally:
             sys.setprofile(None)
-            it = self._replica or self.core.status()
-            look.after, look.state = printer.parts(it), printer.state(it)
+            subject = self._replica or self.core.status()
+            look.after, look.state = printer.parts(subject), printer.state(subject)
 
 
 def line_at(frame: FrameType) -> str:

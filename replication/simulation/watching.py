@@ -1,15 +1,15 @@
-"""Watchers look at every step of a simulation and end it when an invariant is broken.
+"""Invariant checking: a watcher sees every step and ends the simulation on a violation.
 
-A family states its own invariants. For the backend at ``package.module:attribute`` they are what
-the function ``invariants(settings, nodes)`` returns, a ``Watcher``. It is found
+A family defines its own invariants. For the backend at ``package.module:attribute``, the function
+``invariants(settings, nodes)`` returns them as a ``Watcher``. That function is looked up
 
 - as attribute ``invariants`` of ``package.module`` when that is a function or has such a function
   (so a module of one file can define or borrow it), else
 - in the submodule ``package.module.invariants``.
 
-A backend that has neither is simulated without. Nothing here knows a family by its name, and a
-family imports nothing from here: a broken invariant is an AssertionError that says which one, and
-whose.
+A backend that has neither is simulated without invariants. This module knows no family by name, and
+a family imports nothing from it: a violation is an AssertionError that names the invariant and the
+node.
 """
 
 from collections.abc import Callable, Sequence
@@ -39,13 +39,14 @@ class Call:
 
 
 class Watcher(Protocol):
-    """Looks at every step of every node, and raises AssertionError when it does not like it.
+    """Sees every step of every node, and raises AssertionError on an invariant violation.
 
-    ``stepped`` sees what the core has in memory, which nobody else may have heard of yet: what it
-    returns (unless None) is given back to ``released`` once everything that the step wrote is
-    durable, before what the step lists behind it leaves. A crash before that takes it away with the
-    rest. ``stopped`` is told of a wiped disk separately. ``clock_runs`` comes before every start,
-    and whenever the rate of a node's clock changes: some promises rest on it.
+    ``stepped`` sees the core's in-memory state, which may not be durable or visible to others yet.
+    Its result (unless None) is passed to ``released`` once all writes of the step are durable,
+    before the effects that follow them are performed. A crash before then discards the result with
+    those effects. ``stopped`` is called again when the disk is wiped. ``clock_runs`` is called
+    before every start and whenever the rate of a node's clock changes, because some guarantees
+    depend on it.
     """
 
     def clock_runs(self, node: NodeId, ppm: int) -> None: ...
@@ -64,7 +65,7 @@ class Watcher(Protocol):
 
 
 class Traffic(Protocol):
-    """Sees every message when it leaves: who sent it to whom, and when it arrives; None: never."""
+    """Sees every message as it is sent, with its arrival time ``at_ns`` (None if it is lost)."""
 
     def sent(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
@@ -78,7 +79,7 @@ class Traffic(Protocol):
 
 
 class CoreFailed(Exception):
-    """A core, or the watcher that looked at it, raised ``error`` in a step of ``node``."""
+    """A core or its watcher raised ``error`` in a step of ``node``."""
 
     def __init__(self, node: NodeId, error: Exception) -> None:
         self.words = f"{type(error).__name__}: {error}".removesuffix(": ")
@@ -92,13 +93,13 @@ MakeWatcher = Callable[[Any, tuple[NodeId, ...]], Watcher]
 
 
 def find_invariants(path: str) -> MakeWatcher | None:
-    """Return what makes a watcher for the backend at ``path``, None if it states no invariants."""
+    """Return the watcher factory of the backend at ``path``, None if it has no invariants."""
     module_name = path.partition(":")[0]
     module = import_module(module_name)
-    found = getattr(module, "invariants", None)
-    if found is None and hasattr(module, "__path__"):
+    factory = getattr(module, "invariants", None)
+    if factory is None and hasattr(module, "__path__"):
         name = f"{module_name}.invariants"
-        found = import_module(name) if find_spec(name) is not None else None
-    if found is not None and not callable(found):
-        found = getattr(found, "invariants", None)
-    return cast(MakeWatcher | None, found)
+        factory = import_module(name) if find_spec(name) is not None else None
+    if factory is not None and not callable(factory):
+        factory = getattr(factory, "invariants", None)
+    return cast(MakeWatcher | None, factory)

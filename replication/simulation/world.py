@@ -20,10 +20,10 @@ from replication.simulation.node import Frame, VirtualNode
 from replication.simulation.watching import Call, Result, Traffic, Watcher
 from replication.v1 import control_pb2, event_pb2
 
-HAND_OVER_NS = 100 * MILLISECOND_NS  # for a leader that is told to stop to let another lead
-DRAIN_NS = 300 * MILLISECOND_NS  # for operations in flight on a node that is told to stop
-HEARD_MAX = 500  # messages to a node that may come again when it has restarted
-REPLAY_NS = 500 * MILLISECOND_NS  # within which they do
+HAND_OVER_NS = 100 * MILLISECOND_NS  # for a leader to transfer leadership at shutdown
+DRAIN_NS = 300 * MILLISECOND_NS  # for in-flight operations to finish at shutdown
+HEARD_MAX = 500  # recent messages to a node that may be replayed after its restart
+REPLAY_NS = 500 * MILLISECOND_NS  # replayed messages arrive within this time of the restart
 
 Answered = Callable[[Result], None]
 Stopped = Callable[[bool], None]
@@ -36,8 +36,8 @@ class ClusterSpec:
 
     backend: Backend
     settings: Any
-    nodes: tuple[NodeId, ...]  # the members at the start
-    spares: tuple[NodeId, ...] = ()  # started on demand; no members
+    nodes: tuple[NodeId, ...]  # the initial members
+    spares: tuple[NodeId, ...] = ()  # started on demand; not initial members
 
     @property
     def everybody(self) -> tuple[NodeId, ...]:
@@ -46,22 +46,22 @@ class ClusterSpec:
 
 
 class _Links(dict[NodeId, VirtualLink]):
-    """The links of a node, by receiver."""
+    """A node's links by receiver, created on first use."""
 
     def __init__(self, make: Callable[[NodeId], VirtualLink]) -> None:
         super().__init__()
         self._make = make
 
     def __missing__(self, receiver: NodeId) -> VirtualLink:
-        made = self[receiver] = self._make(receiver)
-        return made
+        link = self[receiver] = self._make(receiver)
+        return link
 
 
 class World:
-    """Everything that happens, on one timeline. Time 0 is before any node has started.
+    """The whole simulation state, on one timeline. At time 0 no node has started yet.
 
-    The same spec, settings and seed give the same world: each kind of chance has its own stream
-    (``streams``), and nothing else is random.
+    The same spec, settings and seed give the same run: each source of randomness has its own stream
+    (``stream``), and nothing else is random.
     """
 
     def __init__(
@@ -83,10 +83,10 @@ class World:
         self._check = partial(check, spec.backend, self.promises)
         self.watcher = watcher
         self._traffic = traffic
-        self.carry: Carry | None = None  # who delivers messages between nodes, if not the network
+        self.carry: Carry | None = None  # optional hook that takes over delivery between nodes
         self._rng = stream(seed, "starts")
         self._replays = stream(seed, "replays")
-        # The last messages that came to each node, in any of its lives.
+        # The last messages that each node received, across restarts.
         self._heard: dict[NodeId, deque[tuple[NodeId, Message]]] = {
             name: deque(maxlen=HEARD_MAX) for name in spec.everybody
         }
@@ -94,7 +94,8 @@ class World:
         self.nodes = {name: VirtualNode(name, self) for name in spec.everybody}
         for name, node in self.nodes.items():
             node.links = _Links(partial(self._link, name))
-        # By ordered pair: links are made when they are used first, and of many nodes few are.
+        # State per ordered pair of nodes. Links are created on first use, because a large cluster
+        # uses few of them.
         self._index = {name: index for index, name in enumerate(spec.everybody)}
         self._down_until_ns = {name: array("q", [0] * len(self.nodes)) for name in self.nodes}
 
@@ -104,15 +105,15 @@ class World:
         deliver = partial(self._remember, peer) if replays else self.nodes[peer].take_frame
         if self.carry is not None:
             deliver = partial(self.carry, deliver)
-        made = self.network.link(name, peer, deliver)
-        made.down_until_ns = self._down_until_ns[name][self._index[peer]]
+        link = self.network.link(name, peer, deliver)
+        link.down_until_ns = self._down_until_ns[name][self._index[peer]]
         if self._traffic is not None:
-            made.told = partial(self._traffic.sent, name, peer)
-        return made
+            link.told = partial(self._traffic.sent, name, peer)
+        return link
 
     @property
     def now_ns(self) -> int:
-        """The moment that the world has come to."""
+        """The current virtual time."""
         return self.timeline.now_ns
 
     # Clients.
@@ -125,8 +126,8 @@ class World:
         To give up waiting, set ``open`` of the returned call to False.
         """
         call = Call(client, body, timeout_ns, partial(self._answer, node, done))
-        there = self.network.way(client, node)
-        delay_ns = there.delay_ns()
+        route = self.network.way(client, node)
+        delay_ns = route.delay_ns()
         if self._traffic is not None:
             at_ns = None if delay_ns is None else self.now_ns + delay_ns
             self._traffic.asked(client, node, body, at_ns)
@@ -138,7 +139,7 @@ class World:
     def command(
         self, node: NodeId, body: control_pb2.CommandRequest, timeout_ns: int, done: Answered
     ) -> Call:
-        """Send an operator's command to ``node``; no fault cuts the operator off."""
+        """Send an operator's command to ``node``; network faults do not apply to the operator."""
 
         def answer(call: Call, leave_ns: int, result: Result) -> None:
             self.timeline.at(max(leave_ns, self.now_ns), _deliver, (call, done, result))
@@ -175,7 +176,7 @@ class World:
             self.timeline.after(late_ns, self._start, name)
 
     def launch(self, name: NodeId, started: Callable[[], None]) -> None:
-        """Start a process as a launcher does: after a while it serves and ``started`` is called."""
+        """Start a process after a start-up delay, as a launcher does; then call ``started``."""
         settings = self.settings.processor
         late_ns = self._rng.randrange(settings.start_jitter_ns + 1)
         self.timeline.after(settings.start_ns + late_ns, self._launched, (name, started))
@@ -197,7 +198,7 @@ class World:
         self.nodes[name].take_frame(frame)
 
     def _replay(self, name: NodeId) -> None:
-        """Let a share of what its earlier lives were told arrive once more, late."""
+        """Redeliver, late, a random fraction of the messages received before the restart."""
         rng = self._replays
         for sender, message in self._heard[name]:
             if rng.random() < self.settings.network.replay:
@@ -205,7 +206,7 @@ class World:
                 self.timeline.after(late_ns, self.nodes[name].take_frame, (sender, [message]))
 
     def _reconnect(self, name: NodeId) -> None:
-        """Connections to and from a process that has come are made one by one, each in its time."""
+        """Keep each link to and from a started or resumed node down for a random reconnect time."""
         reconnect_ns = self.settings.processor.reconnect_ns
         if not reconnect_ns:
             return
@@ -220,28 +221,28 @@ class World:
                     link.down_until_ns = until_ns
 
     def resume(self, name: NodeId) -> None:
-        """Let it go on."""
+        """Resume a paused node; after a long pause its links have to reconnect."""
         if self.nodes[name].resume() > self.settings.processor.stall_ns:
             self._reconnect(name)
 
     def stop(self, name: NodeId, stopped: Stopped) -> None:
-        """Tell a process to end cleanly; call ``stopped`` when it has, or (False) died before.
+        """Shut a process down; call ``stopped`` with True, or with False if it crashed first.
 
-        One that leads lets somebody else lead first, if it can, as the host of a process does.
+        A leader first tries to transfer leadership, as a real node does.
         """
         node = self.nodes[name]
-        which = (name, node.life, stopped)
+        shutdown = (name, node.life, stopped)
         if node.core is None or node.core.status().role != event_pb2.ROLE_LEADER:
-            self._drain(which)
+            self._drain(shutdown)
             return
 
         def waited(_: None) -> None:
             if call.open:
                 call.open = False
-                self._drain(which)
+                self._drain(shutdown)
 
         request = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
-        call = self.command(name, request, HAND_OVER_NS, lambda _: self._drain(which))
+        call = self.command(name, request, HAND_OVER_NS, lambda _: self._drain(shutdown))
         self.timeline.after(HAND_OVER_NS, waited, None)
 
     def _drain(self, which: tuple[NodeId, int, Stopped]) -> None:
@@ -262,12 +263,12 @@ class World:
             stopped(True)
 
     def end(self) -> None:
-        """Let nothing more happen to any node; what their cores believed can still be seen."""
+        """Freeze all nodes; the state of their cores can still be inspected."""
         self._over = True
         for node in self.nodes.values():
             node.freeze_for_good()
 
-    # Looking.
+    # Inspection.
 
     def statuses(self, names: Iterable[NodeId]) -> dict[NodeId, control_pb2.NodeStatus]:
         """Return the status of each node that runs and is not paused."""

@@ -1,9 +1,9 @@
-"""Many seeds in virtual time: each draws a scenario, is simulated and judged.
+"""Swarm testing: each of many seeds generates a scenario, which is simulated and checked.
 
-    seeds      draws a scenario for each seed within ``[swarm]``, simulates and judges it
-    campaign   adds up what came of many, keeps it on disk, and knows which seeds to try first
-    coverage   which faults, which of them at once, which states and exchanges a seed covered
-    shrinking  makes a failure small; ``telling`` tells its story
+    seeds      generates a scenario for each seed within ``[swarm]``, simulates and checks it
+    campaign   aggregates the results, saves them to disk, and chooses the seeds to try first
+    coverage   the faults, overlapping faults, states and message exchanges that a seed covered
+    shrinking  minimises a failing scenario; ``telling`` prints its timeline
 
-``replication.batch.workers`` says where they run.
+``replication.batch.workers`` decides where the simulations run.
 """

@@ -1,11 +1,12 @@
-"""Many seeds, and what came of them: kept as it comes, so that an interrupted campaign goes on.
+"""A campaign of many seeds. Results are saved as they arrive, so it can resume if interrupted.
 
 The file of a campaign has a line for each simulation, in order. Memory does not grow with them.
 
-When all seeds were tried, those that reached the most exchanges are varied, and so are variations
-that reached new ones: one rare state leads to the next. When a campaign begins anew, mostly since
-the code has changed, what failed the last time comes first, then what reached the most.
-``tests/benchmarks/planted_mistakes.py`` shows how much sooner mistakes are found so.
+After all seeds are tried, the search is coverage-guided: it varies the seeds that reached the most
+exchanges (see ``coverage``), and the variations that reached new ones, since one rare state leads
+to the next. When a campaign restarts, usually because the code has changed, the seeds that failed
+last time come first, then those with the most coverage. ``tests/benchmarks/planted_mistakes.py``
+shows how much sooner this finds bugs.
 """
 
 from collections import defaultdict
@@ -26,13 +27,13 @@ from replication.swarm.coverage import Covered
 from replication.swarm.seeds import Seed, SeedResult, Task
 
 FORMAT = 2  # of a campaign's file
-FAILED_MAX = 100  # that are kept with all their words; the file has the others
+FAILED_MAX = 100  # failures kept in memory in full; the file has the rest
 VARIED_AT_ONCE = 60  # with fewer, one family of variations displaces all others
 
 
 @dataclass(slots=True)
 class Totals:
-    """What the simulations of one side add up to."""
+    """Totals over the simulations of one side."""
 
     seeds: int = 0
     failed: int = 0
@@ -41,8 +42,8 @@ class Totals:
     faults: int = 0
     effective_faults: int = 0
     virtual_ns: int = 0
-    unjudged: int = 0  # seeds in which the cluster promised nothing
-    lost: int = 0  # acknowledged writes in these
+    unjudged: int = 0  # seeds in which the cluster made no guarantees
+    lost: int = 0  # acknowledged writes lost in those seeds
 
     @property
     def promises_nothing(self) -> bool:
@@ -51,7 +52,7 @@ class Totals:
 
 @dataclass(slots=True)
 class Campaign:
-    """Seeds to try on some sides, and what came of those that were tried."""
+    """The seeds and sides to simulate, and the results so far."""
 
     name: str
     seeds: Sequence[Seed]
@@ -61,21 +62,21 @@ class Campaign:
     first: Sequence[Seed] = ()  # seeds and variations to be tried before the others
     done: int = 0  # simulations
     failed_seeds: int = 0
-    failed: list[SeedResult] = field(default_factory=list)  # the first
+    failed: list[SeedResult] = field(default_factory=list)  # the first FAILED_MAX failures
     totals: dict[Family, Totals] = field(default_factory=dict)
     covered: dict[Family, set[Covered]] = field(default_factory=dict)
-    kept: list[SeedResult] = field(default_factory=list)  # to be varied: they reached something new
+    kept: list[SeedResult] = field(default_factory=list)  # to be varied: they added coverage
     _exchanges: dict[Family, set[int]] = field(default_factory=dict)
     _last_failed: Seed = -1
 
     def __post_init__(self) -> None:
-        self.totals = {each: Totals() for each in self.families}
-        self.covered = {each: set() for each in self.families}
-        self._exchanges = {each: set() for each in self.families}
+        self.totals = {family: Totals() for family in self.families}
+        self.covered = {family: set() for family in self.families}
+        self._exchanges = {family: set() for family in self.families}
 
     @property
     def size(self) -> int:
-        """How many simulations it has in all."""
+        """The total number of simulations."""
         return (len(self.seeds) + self.variations) * len(self.families)
 
     @property
@@ -89,18 +90,18 @@ class Campaign:
         return -(-self.done // len(self.families))
 
     def tasks(self) -> Iterator[Task]:
-        """Yield what is left to do; variations are chosen by the results so far."""
+        """Yield the remaining tasks; variations are chosen by the results so far."""
         whole, part = divmod(self.done, len(self.families))
         tasks = ((seed, family) for seed in self._seeds(whole) for family in self.families)
         return islice(tasks, part, self.size - self.done + part)
 
     def _seeds(self, number: int) -> Iterator[Seed]:
-        """Yield what is tried, from this number on, without end if there are variations."""
+        """Yield the seeds from position ``number`` on; endless if there are variations."""
         first = frozenset(self.first)
         yield from islice(
             chain(self.first, (seed for seed in self.seeds if seed not in first)), number, None
         )
-        number = max(number, len(self.seeds) + sum(isinstance(each, str) for each in first))
+        number = max(number, len(self.seeds) + sum(isinstance(seed, str) for seed in first))
         while self.variations:
             best = [*islice(most_first(self.kept), VARIED_AT_ONCE)]
             for seed in best or self.seeds[:VARIED_AT_ONCE]:
@@ -108,9 +109,9 @@ class Campaign:
                 yield f"{seed}+{number}"
 
     def add(self, result: SeedResult) -> SeedResult:
-        """Take the next result; return it with what it was the first to cover.
+        """Add the next result; return it with only the coverage that it was the first to reach.
 
-        Its exchanges are kept, all of them, if one is new.
+        It keeps all its exchanges if any of them is new, and none otherwise.
         """
         seed, family = result.seed, result.family
         self.done += 1
@@ -143,7 +144,7 @@ class Campaign:
 class Header(msgspec.Struct):
     """The first line of a campaign's file."""
 
-    code: Mapping[str, str] = {}  # the first format had its entries in the place of the fields
+    code: Mapping[str, str] = {}  # format 1 had these entries at the top level
     first: Sequence[Seed] = ()
     format: int = 1
 
@@ -153,7 +154,7 @@ class Journal:
 
     def __init__(self, file: BinaryIO, before: str) -> None:
         self._file = file
-        self.before = before  # what became of an earlier start, in words; "" if there was none
+        self.before = before  # message on resuming or restarting; "" if there was no earlier run
 
     def add(self, record: msgspec.Struct) -> None:
         """Write a line."""
@@ -162,7 +163,7 @@ class Journal:
 
 @contextmanager
 def journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator[Journal]:
-    """Provide the file of a campaign, which goes on where it was interrupted with the same code.
+    """Open a campaign's file; resume an interrupted campaign if the code is unchanged.
 
     Its name ends in ".part" until the campaign is over.
     """
@@ -173,34 +174,34 @@ def journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator
             flock(file, LOCK_EX | LOCK_NB)
         except BlockingIOError:
             raise ConfigError([f"{part}: another process is at this campaign"]) from None
-        if whole := _take_up(part, campaign, code):
-            before = f"goes on: {campaign.done:,} of {campaign.size:,} simulations were done before"
-            file.truncate(whole)
-            yield Journal(file, before)
+        if intact_bytes := _take_up(part, campaign, code):
+            note = f"goes on: {campaign.done:,} of {campaign.size:,} simulations were done before"
+            file.truncate(intact_bytes)
+            yield Journal(file, note)
         else:
             changed = "the code has changed: " if part.stat().st_size else ""
             campaign.first = _worth_first(path, part)
-            before = f"{changed}begins anew" if changed or campaign.first else ""
+            note = f"{changed}begins anew" if changed or campaign.first else ""
             if campaign.first:
-                before += ", with the seeds that failed or reached the most"
+                note += ", with the seeds that failed or reached the most"
             file.truncate(0)
-            written = Journal(file, before)
-            written.add(Header(code, campaign.first, FORMAT))
-            yield written
+            opened = Journal(file, note)
+            opened.add(Header(code, campaign.first, FORMAT))
+            yield opened
         part.replace(path)
 
 
 def _take_up(part: Path, campaign: Campaign, code: Mapping[str, str]) -> int:
-    """Give the campaign what the file has; return how many bytes of it are whole."""
+    """Load the file's results into the campaign; return the length of its intact prefix."""
     with part.open("rb") as lines, suppress(msgspec.DecodeError):
         header = _header(part, lines)
         if header.code == code:
             campaign.first = header.first
-            whole = lines.tell()
+            intact_bytes = lines.tell()
             for result in _results(lines):
                 campaign.add(result)
-                whole = lines.tell()
-            return whole
+                intact_bytes = lines.tell()
+            return intact_bytes
     return 0
 
 
@@ -213,12 +214,12 @@ def _header(path: Path, lines: BinaryIO) -> Header:
 
 def _results(lines: BinaryIO) -> Iterator[SeedResult]:
     decoder = msgspec.json.Decoder(SeedResult)
-    while (line := lines.readline()).endswith(b"\n"):  # a crash may have cut the last one off
+    while (line := lines.readline()).endswith(b"\n"):  # a crash may have torn the last line
         yield decoder.decode(line)
 
 
 def _worth_first(*paths: Path) -> Sequence[Seed]:
-    """Return the seeds of earlier campaigns that failed, then those that reached the most."""
+    """Return the seeds that failed in earlier campaigns, then those with the most coverage."""
     failed: list[Seed] = []
     kept: list[SeedResult] = []
     for path in paths:
@@ -234,14 +235,14 @@ def _worth_first(*paths: Path) -> Sequence[Seed]:
 
 
 def most_first(results: Iterable[SeedResult]) -> Iterator[Seed]:
-    """Yield the seed with the most exchanges, then always the one that adds the most to them."""
+    """Yield seeds greedily: always the one that adds the most exchanges not yet reached."""
     reached: defaultdict[Family, set[int]] = defaultdict(set)
-    heap = [(-len(each.exchanges), number, each) for number, each in enumerate(results)]
+    heap = [(-len(result.exchanges), number, result) for number, result in enumerate(results)]
     heapify(heap)
     while heap:
-        promised, number, best = heappop(heap)
+        priority, number, best = heappop(heap)
         adds = len(best.exchanges - reached[best.family])
-        if adds < -promised:  # others have reached some since; it may not be the best any more
+        if adds < -priority:  # the count is stale, so this may not be the best seed
             if adds:
                 heappush(heap, (-adds, number, best))
             continue

@@ -1,4 +1,4 @@
-"""What a simulation covered: in words, and in exchanges. Both mean the same for any core."""
+"""Coverage of a simulation, for any core: faults, cluster states and message exchanges."""
 
 from collections import Counter
 from collections.abc import Iterable, Iterator, Sequence
@@ -17,14 +17,14 @@ Topic = Literal["faults", "pairs", "states"]
 
 
 class Covered(NamedTuple):
-    """One thing that was covered: a kind of fault, two at once, or a state of the cluster."""
+    """One coverage item: a kind of fault, two overlapping kinds, or a state of the cluster."""
 
     topic: Topic
     what: str
 
 
 class Fault(NamedTuple):
-    """When which kind of fault was in force."""
+    """A kind of fault and the interval in which it was active."""
 
     kind: str
     begin_ns: int
@@ -35,13 +35,13 @@ def covered(plan: Plan, simulated: Simulated) -> frozenset[Covered]:
     """Return everything that a simulation covered."""
     history = simulated.history
     faults = [
-        Fault(_kind(plan.faults[each.number - 1]), each.injected_ns, each.healed_ns or 0)
-        for each in history.faults
-        if each.effective and each.injected_ns is not None
+        Fault(_kind(plan.faults[record.number - 1]), record.injected_ns, record.healed_ns or 0)
+        for record in history.faults
+        if record.effective and record.injected_ns is not None
     ]
     return frozenset(
         (
-            *(Covered("faults", each.kind) for each in faults),
+            *(Covered("faults", fault.kind) for fault in faults),
             *_pairs(faults),
             *_states(history.events),
         )
@@ -56,28 +56,29 @@ def _kind(fault: PlannedFault) -> str:
 
 
 def _pairs(faults: Sequence[Fault]) -> Iterator[Covered]:
-    for one, other in combinations(sorted(faults, key=lambda each: each.begin_ns), 2):
+    for one, other in combinations(sorted(faults, key=lambda fault: fault.begin_ns), 2):
         if other.begin_ns <= max(one.begin_ns, one.end_ns):
             yield Covered("pairs", " and ".join(sorted((one.kind, other.kind))))
 
 
 def _states(events: Iterable[NodeEvent]) -> Iterator[Covered]:
-    """Yield how many nodes had which role at a time."""
+    """Yield the number of nodes in each role, after every role change."""
     roles: dict[str, str] = {}
     for event in events:
         role = "starting" if event.name == "node_started" else event.fields.get("role")
         if role is not None:
             roles[event.node] = role
             counts = Counter(roles.values())
-            words = ", ".join(f"{counts[each]} {each}" for each in sorted(counts))
-            yield Covered("states", words)
+            state = ", ".join(f"{counts[name]} {name}" for name in sorted(counts))
+            yield Covered("states", state)
 
 
 class Exchanges:
-    """What nodes said, and what they had said and been told last: a ``Traffic``.
+    """A ``Traffic`` that collects exchanges: a sent message with the sender's previous traffic.
 
-    Of each message only the shape counts, that is which fields are set. So a core's way through its
-    own code shows from outside, and no two simulations differ by their numbers alone.
+    An exchange is a hash of the shapes of three messages: the last one sent to the sender, the last
+    one it sent, and the new one. A shape is the set of fields that are set. This approximates a
+    core's code paths from outside, and field values alone never make two simulations differ.
     """
 
     def __init__(self) -> None:
@@ -88,20 +89,20 @@ class Exchanges:
     def sent(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
     ) -> None:
-        """See what leaves a node."""
-        said, told = self._said, self._told
+        """Record the exchanges of the messages that a node sends."""
+        last_sent, last_received = self._said, self._told
         for message in messages:
             shape = _shape(message)
-            self.seen.add(hash((told.get(sender, 0), said.get(sender, 0), shape)))
-            said[sender] = shape
+            self.seen.add(hash((last_received.get(sender, 0), last_sent.get(sender, 0), shape)))
+            last_sent[sender] = shape
             if at_ns is not None:
-                told[receiver] = shape
+                last_received[receiver] = shape
 
     def asked(self, *_: Any) -> None:
-        """Leave clients out: they say the same all the time."""
+        """Ignore client requests: their shapes never vary."""
 
     def answered(self, *_: Any) -> None:
-        """Likewise."""
+        """Ignore responses to clients."""
 
 
 def _shape(message: Message) -> int:

@@ -1,8 +1,8 @@
-"""One seed of a swarm: draw a scenario within ``[swarm]``, simulate a side of it, judge it.
+"""One seed of a swarm: generate a scenario within ``[swarm]``, simulate one side, check it.
 
 Phase one injects faults under load, and every step is checked against the family's invariants.
 Phase two heals everything. Then the cluster must serve again, every key must be readable, and the
-backend must have kept its promises. ``shrinking`` makes a failing seed small.
+backend must have kept its guarantees. ``shrinking`` minimises a failing seed.
 """
 
 from collections.abc import Iterable, Iterator, Mapping
@@ -44,15 +44,15 @@ Seed: TypeAlias = int | str  # "7+301" is variation 301 of seed 7, and "7+301+35
 Task = tuple[Seed, Family]  # a seed, and the side to try it on
 
 JOINS_MAX = 2
-LEAVES_MAX = 1  # of three members two are left
+LEAVES_MAX = 1  # leaves two of three members
 REPLACE = "replace"
-REPLACED_SHARE = 0.25  # of the seeds have a node replaced; only one, since its disk is lost
+REPLACED_SHARE = 0.25  # fraction of seeds that replace a node; only one, since its disk is lost
 CHANGES_MAX = {"join": JOINS_MAX, "leave": LEAVES_MAX}
 OF_MEMBERS = ("join", "leave", REPLACE)
 MOMENTARY_KINDS = ("restart", "transfer", "join", "leave")
 WIPE_GAP_NS = 500 * MILLISECOND_NS  # between wipes: a wiped node first has to get its data back
-MOVED_SHARE = 0.3  # of the faults come at another time in a variation
-RUN_SEED_MAX = 2**31  # of a variation
+MOVED_SHARE = 0.3  # fraction of the faults that a variation moves to another time
+RUN_SEED_MAX = 2**31  # upper bound of a variation's run seed
 
 
 def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
@@ -60,7 +60,7 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
 
     The result is an ordinary scenario as tables, with explicit times. It can be written to a file,
     replayed by ``simulate`` and, where real machines allow it, run by ``compare``. Every topic has
-    its own stream of chance, so a new kind of fault does not change the workload.
+    its own random stream, so a new kind of fault does not change the workload.
 
     Everything that ``[swarm]`` does not draw (routes, consistency levels, backends, the mix of
     operations) is as in the scenario, and with ``faults = [0, 0]`` so are the faults. Raises
@@ -70,17 +70,17 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
     document = read_document(raw, problems)
     problems.raise_if_any()
     if document.workload.kind == "explicit":
-        words = 'operations that are listed cannot be drawn, expected "register"'
-        raise ConfigError([f"{name}: workload.kind: {words}"])
+        message = 'operations that are listed cannot be drawn, expected "register"'
+        raise ConfigError([f"{name}: workload.kind: {message}"])
     first, *variations = map(int, str(seed).split("+"))
     drawn = _draw(raw, document, first)
     for number in variations:
         _vary(drawn, document.swarm, stream(first, "swarm", "vary", number))
-    changes = [each for each in drawn["fault"] if each["kind"] in OF_MEMBERS]
-    comes = changes or drawn["cluster"].get("spares")
+    changes = [fault for fault in drawn["fault"] if fault["kind"] in OF_MEMBERS]
+    changes_members = changes or drawn["cluster"].get("spares")
     fixed = (load_backend(name).fixed_members for name in _backends(document))
-    if comes and (any(fixed) or places_per_region(drawn)):
-        drawn["fault"] = [each for each in drawn["fault"] if each not in changes]
+    if changes_members and (any(fixed) or places_per_region(drawn)):
+        drawn["fault"] = [fault for fault in drawn["fault"] if fault not in changes]
         drawn["cluster"].pop("spares", None)
     return {**drawn, "title": f"{raw.get('title', name)} (seed {seed})"}
 
@@ -131,8 +131,8 @@ def _backends(document: ScenarioDocument) -> tuple[str, str]:
 
 
 def _offered(levels: Tables, backend: str) -> Tables:
-    """Return the levels that a backend has: a swarm is drawn for whatever backend is chosen."""
-    offered = {level_name(each) for each in load_backend(backend).consistencies}
+    """Return the consistency levels that ``backend`` supports: a swarm runs on any backend."""
+    offered = {level_name(level) for level in load_backend(backend).consistencies}
     return {kind: level for kind, level in levels.items() if level_spelling(level) in offered}
 
 
@@ -162,16 +162,16 @@ def _workload(raw: Mapping[str, Any], limits: SwarmTable, rng: Random) -> Tables
 def _room(
     raw: Mapping[str, Any], limits: SwarmTable, rng: Random, replays: Random, choices: Random
 ) -> Tables:
-    """Draw the machine room. Half of the seeds lack each kind of disorder, to test that too."""
+    """Draw ``[simulation]``. Each disturbance is off in half the seeds, to test that too."""
     given = raw.get("simulation", {})
     network = dict(given.get("network", {}))
-    for kind, most, drawing in (
+    for kind, most, source in (
         ("loss", limits.loss, rng),
         ("duplicate", limits.duplicate, rng),
         ("reorder", limits.reorder, rng),
-        ("replay", limits.replay, replays),  # which older seeds did not draw
+        ("replay", limits.replay, replays),  # own stream, so that old seeds stay the same
     ):
-        wanted, amount = drawing.random() < 0.5, drawing.random()
+        wanted, amount = source.random() < 0.5, source.random()
         if wanted and most:
             network[kind] = round(most * amount, 4)
     clock = dict(given.get("clock", {}))
@@ -179,10 +179,10 @@ def _room(
         clock["offset"] = _ms_text(limits.clock_offset * rng.random())
     if rng.random() < 0.5 and limits.clock_drift_ppm:
         clock["drift_ppm"] = int(limits.clock_drift_ppm * rng.random())
-    room = {**given, "network": network, "clock": clock}
+    simulation = {**given, "network": network, "clock": clock}
     for table, offered in limits.simulation.items():
-        room[table] = {**room.get(table, {}), **_chosen(offered, choices)}
-    return room
+        simulation[table] = {**simulation.get(table, {}), **_chosen(offered, choices)}
+    return simulation
 
 
 def _settings(raw: Mapping[str, Any], limits: SwarmTable, family: str, rng: Random) -> Tables:
@@ -197,10 +197,10 @@ def _chosen(choices: Choices, rng: Random) -> Tables:
 
 
 def _faults(drawn: Tables, limits: SwarmTable, nodes: int, whole_ns: int, rng: Random) -> None:
-    """Add faults to those that there are."""
-    found = [(duration_ns(each["at"]), each) for each in drawn["fault"]]
+    """Add random faults to those already in ``drawn``."""
+    timed = [(duration_ns(fault["at"]), fault) for fault in drawn["fault"]]
     wiped_until_ns = max(
-        (at_ns + duration_ns(each["for"]) for at_ns, each in found if each["kind"] == "wipe"),
+        (at_ns + duration_ns(fault["for"]) for at_ns, fault in timed if fault["kind"] == "wipe"),
         default=-WIPE_GAP_NS,
     )
     kinds = [kind for kind in limits.fault_kinds if kind != REPLACE]
@@ -218,20 +218,20 @@ def _faults(drawn: Tables, limits: SwarmTable, nodes: int, whole_ns: int, rng: R
         else:
             _plan_fault(table, limits, nodes, rng)
         if kind == "wipe":
-            # Three replicas do not promise to survive two wiped disks at once.
+            # Three replicas are not guaranteed to survive two wiped disks at once.
             if at_ns < wiped_until_ns + WIPE_GAP_NS:
                 continue
             wiped_until_ns = max(wiped_until_ns, until_ns)
-        changes = sum(each["kind"] == kind for _, each in found)
+        changes = sum(fault["kind"] == kind for _, fault in timed)
         if changes == CHANGES_MAX.get(kind):
             continue
-        found.append((at_ns, table))
+        timed.append((at_ns, table))
     if limits.one_node:
         node = f"n{1 + int(rng.random() * nodes)}"
-        for _, table in found:
+        for _, table in timed:
             if "target" in table and table["kind"] != REPLACE:
                 table["target"] = node
-    drawn["fault"] = [table for _, table in sorted(found, key=lambda each: each[0])]
+    drawn["fault"] = [table for _, table in sorted(timed, key=lambda entry: entry[0])]
 
 
 def _replace(drawn: Tables, whole_ns: int, rng: Random) -> None:
@@ -246,21 +246,21 @@ def _replace(drawn: Tables, whole_ns: int, rng: Random) -> None:
 
 
 def _vary(drawn: Tables, limits: SwarmTable, rng: Random) -> None:
-    """Let some faults come at another time, add others, and draw all chance of the run anew.
+    """Vary a scenario: move some faults in time, add others, and reseed the run.
 
-    Cluster, load and settings stay: a seed that reached something rare mostly did so by them.
+    Cluster, workload and settings stay the same: they are usually why a seed reached a rare state.
     """
     drawn["run"]["seed"] = int(rng.random() * RUN_SEED_MAX)
     if not limits.faults[1]:
         return
     if len(drawn["fault"]) > 2 * limits.faults[1]:
-        drawn["fault"] = [each for each in drawn["fault"] if rng.random() < 0.5]
+        drawn["fault"] = [fault for fault in drawn["fault"] if rng.random() < 0.5]
     whole_ns = duration_ns(drawn["run"]["duration"])
-    for each in drawn["fault"]:
+    for fault in drawn["fault"]:
         moved, moment = rng.random() < MOVED_SHARE, rng.random()
-        if moved and each["kind"] != "wipe":
-            latest_ns = min(whole_ns * 0.9, whole_ns - duration_ns(each.get("for", "0s")))
-            each["at"] = _ms_text(moment * latest_ns)
+        if moved and fault["kind"] != "wipe":
+            latest_ns = min(whole_ns * 0.9, whole_ns - duration_ns(fault.get("for", "0s")))
+            fault["at"] = _ms_text(moment * latest_ns)
     _faults(drawn, limits, drawn["cluster"]["nodes"], whole_ns, rng)
 
 
@@ -308,7 +308,7 @@ def _plan_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> N
             hold = _ms_text(limits.fault_delay * other)
             table.update({"target": target, kind: max(0.01, round(amount, 3)), "hold": hold})
         case "bandwidth":
-            # From the need of heartbeats to that of a busy link.
+            # From enough for heartbeats only to enough for a busy link.
             table.update(target=target, bandwidth=f"{round(4 * 1000**amount)}KB/s")
         case "one-way":
             direction = "inbound" if amount < 0.5 else "outbound"
@@ -330,7 +330,7 @@ def _plan_fault(table: Tables, limits: SwarmTable, nodes: int, rng: Random) -> N
 
 @dataclass(frozen=True, slots=True)
 class Failure:
-    """What went wrong. Two failures are the same if their ``check`` is."""
+    """A failed check. Two failures are the same if their ``check`` is."""
 
     check: str  # "Election Safety", "linearizability", "progress" ...
     text: str
@@ -339,10 +339,11 @@ class Failure:
 
 
 def judge(simulated: Simulated) -> Failure | None:
-    """Return the gravest failure of a side, None if it kept every promise.
+    """Return the most severe failure of a side, None if it kept every guarantee.
 
-    In this order: a broken invariant or an error in the core; a cluster that does not serve after
-    healing (no progress); a promise broken in the history; a final read without an answer.
+    In this order: an invariant violation or an error in the core; a cluster that does not serve
+    after healing (no progress); a guarantee violated in the history; a final read without an
+    answer.
     """
     broken = simulated.broken
     if broken is not None:
@@ -355,9 +356,9 @@ def judge(simulated: Simulated) -> Failure | None:
     history = simulated.history
     if history.problems:
         return Failure("progress", "; ".join(history.problems))
-    # Backends make their promises for disks that forget nothing; invariants cover what also holds
-    # after a wipe. The disk of a replaced node is lost too, and with W = 1 acknowledged writes with
-    # it.
+    # Backends' guarantees assume that disks lose nothing; invariants cover the properties that also
+    # hold after a wipe. A replaced node loses its disk too, and with W = 1 that loses acknowledged
+    # writes.
     alone = history.promises.w == 1
     wiped = any(
         (fault.kind == "wipe" and fault.effective) or (fault.kind == "replace" and alone)
@@ -369,8 +370,8 @@ def judge(simulated: Simulated) -> Failure | None:
             witness = finding.witnesses[0] if finding.witnesses else None
             text = finding.summary if witness is None else f"{finding.summary}. {witness.words}"
             return Failure(name, text, None if witness is None else witness.at_ns)
-    final = [each for each in history.operations if each.phase is Phase.FINAL]
-    answered = {each.key for each in final if each.outcome is Outcome.OK}
+    final = [operation for operation in history.operations if operation.phase is Phase.FINAL]
+    answered = {operation.key for operation in final if operation.outcome is Outcome.OK}
     for operation in final:
         if operation.key not in answered:
             text = f"the final read of {operation.key} ended in {operation.error}"
@@ -392,7 +393,7 @@ class SeedResult(msgspec.Struct, frozen=True, array_like=True):
     actions: int
     covered: frozenset[Covered]
     exchanges: frozenset[int] = frozenset()  # older campaigns have none
-    # Acknowledged writes, if the cluster promises nothing that could have been judged.
+    # Number of lost acknowledged writes; set only if the cluster makes no guarantee to check.
     lost: int | None = None
 
 
@@ -414,7 +415,7 @@ def swarm(
 ) -> Iterator[SeedResult]:
     """Try each seed on its side, in this process without ``workers``; yield the results in order.
 
-    Whoever has seen enough just stops.
+    The caller may stop iterating at any time.
     """
     if workers is None:
         with open_workers(1, 1) as here:
@@ -429,7 +430,7 @@ def _run_task(raw: Mapping[str, Any], name: str, task: Task) -> SeedResult:
 
 
 def run_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> SeedResult:
-    """Try one seed on one side. KeyboardInterrupt passes: half a simulation proves nothing."""
+    """Try one seed on one side. KeyboardInterrupt propagates: half a run proves nothing."""
     plan = plan_of(raw, name, seed)
     exchanges = Exchanges()
     simulated = simulate(plan, family, traffic=exchanges)
@@ -444,7 +445,7 @@ def run_seed(raw: Mapping[str, Any], name: str, seed: Seed, family: Family) -> S
         faults=len(history.faults),
         effective_faults=sum(fault.effective for fault in history.faults),
         operations=len(history.operations),
-        acknowledged=sum(each.outcome is Outcome.OK for each in history.operations),
+        acknowledged=sum(operation.outcome is Outcome.OK for operation in history.operations),
         virtual_ns=simulated.end_ns,
         actions=simulated.actions,
         covered=covered(plan, simulated),

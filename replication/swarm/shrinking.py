@@ -1,9 +1,9 @@
-"""Makes a failure small: the fewest operations and faults that still fail the same check.
+"""Shrinks a failure to the fewest operations and faults that still fail the same check.
 
 The scenario of a failing seed is rewritten to list its operations one by one. Then parts are
 removed as long as the rest fails in the same way (delta debugging: Zeller and Hildebrandt 2002).
-Removing a part changes the chance that the others meet, so each candidate is tried with a few
-seeds. The one that fails is written down with it, and always fails again.
+Removing a part changes the random numbers that the rest gets, so each candidate is tried with
+several seeds. The failing seed is saved with the scenario, and always reproduces the failure.
 """
 
 from collections.abc import Callable, Iterator, Mapping, Sequence
@@ -53,7 +53,7 @@ def with_operations(tables: Tables, operations: list[Tables]) -> Tables:
 
 def at_whole(operations: Sequence[Tables], tick_ns: int) -> list[Tables]:
     """Return the operations with times rounded to whole ticks."""
-    return [{**each, "at": _floor(each["at"], tick_ns)} for each in operations]
+    return [{**operation, "at": _floor(operation["at"], tick_ns)} for operation in operations]
 
 
 def faults_of(tables: Mapping[str, Any]) -> list[Tables]:
@@ -62,21 +62,21 @@ def faults_of(tables: Mapping[str, Any]) -> list[Tables]:
 
 def with_faults(tables: Tables, faults: list[Tables]) -> Tables:
     """Return the scenario with only these of its faults."""
-    kept = {id(each) for each in faults}
-    return _map_faults(tables, lambda each: each if id(each) in kept else None)
+    kept = {id(fault) for fault in faults}
+    return _map_faults(tables, lambda fault: fault if id(fault) in kept else None)
 
 
 def with_changed(tables: Tables, fault: Tables, **changes: str) -> Tables:
     """Return the scenario with another time or duration of one fault."""
-    return _map_faults(tables, lambda each: {**each, **changes} if each is fault else each)
+    return _map_faults(tables, lambda other: {**other, **changes} if other is fault else other)
 
 
 def with_nodes_named(tables: Tables, history: History) -> Tables:
-    """Return the scenario with the nodes and times that its roles became in this history.
+    """Return the scenario with "leader" targets replaced by this history's nodes and times.
 
-    Then nothing depends on who leads when, or on what happened on the other side.
+    The faults then depend neither on which node leads nor on the other side's run.
     """
-    ordered = sorted(tables.get("fault", ()), key=lambda each: duration_ns(each["at"]))
+    ordered = sorted(tables.get("fault", ()), key=lambda fault: duration_ns(fault["at"]))
     records = {record.number: record for record in history.faults}
     named: dict[int, Tables] = {}
     for number, fault in enumerate(ordered, 1):
@@ -87,7 +87,7 @@ def with_nodes_named(tables: Tables, history: History) -> Tables:
         named[id(fault)] = {**fault, "at": duration_text(at_ns), "target": record.nodes[0]}
         if "for" in fault:
             named[id(fault)]["for"] = duration_text(end_ns(fault) - at_ns)
-    return _map_faults(tables, lambda each: named.get(id(each), each))
+    return _map_faults(tables, lambda fault: named.get(id(fault), fault))
 
 
 def end_ns(fault: Tables) -> int:
@@ -100,16 +100,16 @@ def merged(tables: Tables) -> Iterator[Tables]:
     for one, other in combinations(faults_of(tables), 2):
         if "for" not in one or _what(one) != _what(other):
             continue
-        at_ns = min(duration_ns(each["at"]) for each in (one, other))
-        until_ns = max(end_ns(each) for each in (one, other))
+        at_ns = min(duration_ns(fault["at"]) for fault in (one, other))
+        until_ns = max(end_ns(fault) for fault in (one, other))
         longer = with_changed(
             tables, one, at=duration_text(at_ns), **{"for": duration_text(until_ns - at_ns)}
         )
-        yield with_faults(longer, [each for each in faults_of(longer) if each is not other])
+        yield with_faults(longer, [fault for fault in faults_of(longer) if fault is not other])
 
 
 def tidied(tables: Tables, fault: Tables) -> Iterator[Tables]:
-    """Yield the scenario with a shorter fault, then with rounder times, the boldest first."""
+    """Yield the scenario with a shorter fault, then with rounder times; largest change first."""
     length_ns = duration_ns(fault.get("for", "0s"))
     for divisor in (8, 2):
         if length_ns // divisor >= MILLISECOND_NS:
@@ -122,7 +122,7 @@ def tidied(tables: Tables, fault: Tables) -> Iterator[Tables]:
 
 
 def without(tables: Tables, table: str, key: str | None = None) -> Tables:
-    """Return the scenario without a table of its machine room, or without one of its keys."""
+    """Return the scenario without one ``[simulation]`` table, or without one key of that table."""
     changed = deepcopy(tables)
     if key is None:
         changed["simulation"].pop(table)
@@ -139,7 +139,7 @@ def split(parts: Sequence[T], pieces: int) -> list[Sequence[T]]:
 
 def _map_faults(tables: Tables, change: Callable[[Tables], Tables | None]) -> Tables:
     changed = map(change, tables.get("fault", ()))
-    return {**tables, "fault": [each for each in changed if each is not None]}
+    return {**tables, "fault": [fault for fault in changed if fault is not None]}
 
 
 def _what(fault: Tables) -> Tables:
@@ -158,14 +158,14 @@ TRIES_MIN, TRIES_MAX = 3, 40
 SIMULATIONS_MAX = 3_000
 RATE_MIN = 10.0  # operations per second
 EMPTY_TIMES = 4
-FAULT_TIMES = 4  # faults are few, and readers have to understand them
+FAULT_TIMES = 4  # multiplies the tries: faults are few, and readers have to understand them
 PartsOf: TypeAlias = Callable[[Tables], list[Tables]]
 WithParts: TypeAlias = Callable[[Tables, list[Tables]], Tables]
 
 
 @dataclass(frozen=True, slots=True)
 class Shrunk:
-    """A small failure. ``tables`` is an ordinary scenario that fails with its own seed."""
+    """A shrunk failure. ``tables`` is an ordinary scenario that fails with its own seed."""
 
     tables: Tables
     name: str
@@ -175,7 +175,7 @@ class Shrunk:
     operations: int
     simulations: int  # tried in all
     story: tuple[str, ...]
-    interrupted: bool  # it might have become smaller
+    interrupted: bool  # stopped early, so it may not be minimal
 
     def toml(self) -> str:
         comment = "\n".join(
@@ -200,10 +200,10 @@ def shrink_seed(
     enough: tuple[int, int] | None = None,
     progress: Progress | None = None,
 ) -> Shrunk | None:
-    """Make the failure of one seed of a swarm small; None if the seed does not fail.
+    """Shrink the failure of one seed of a swarm; return None if the seed does not fail.
 
-    The search ends early with ``enough`` faults and operations, or on KeyboardInterrupt, with the
-    smallest scenario so far.
+    The search returns the smallest scenario so far on KeyboardInterrupt, or as soon as it has at
+    most ``enough`` (faults, operations).
     """
     tables = draw_scenario(raw, name, seed)
     simulated, failure = _simulate(tables, name, family)
@@ -218,20 +218,20 @@ def shrink_seed(
     except KeyboardInterrupt:
         interrupted = True
     best = search.best
-    simulated, found = _simulate(best, name, family)
-    assert found is not None, "what was found to fail fails again with its seed"
-    if not found.in_flight and found.check in known_checks():
+    simulated, final_failure = _simulate(best, name, family)
+    assert final_failure is not None, "what was found to fail fails again with its seed"
+    if not final_failure.in_flight and final_failure.check in known_checks():
         # So that the file's exit code shows the failure.
-        best = {**best, "expect": [{"side": family.value, "check": found.check}]}
+        best = {**best, "expect": [{"side": family.value, "check": final_failure.check}]}
     return Shrunk(
         tables=best,
         name=name,
         family=family,
-        failure=found,
+        failure=final_failure,
         faults=len(faults_of(best)),
         operations=len(best["workload"].get("operation", ())) or len(simulated.history.operations),
         simulations=search.simulations,
-        story=tuple(story(simulated.history, found)),
+        story=tuple(story(simulated.history, final_failure)),
         interrupted=interrupted,
     )
 
@@ -250,7 +250,7 @@ class _Search:
     progress: Progress | None
     tries: int = TRIES_MAX  # seeds for each candidate, fewer if the failure is frequent
     load_only: bool = False
-    calm: bool = False  # operations can't be listed, and there are as few as may be
+    calm: bool = False  # operations can't be listed, and their rate is already minimised
     simulations: int = 0
 
     def run(self, history: History) -> None:
@@ -281,8 +281,8 @@ class _Search:
     def _fix_tries(self) -> None:
         """Set how many seeds a candidate gets, by how often the best scenario fails.
 
-        It is three times the average number of tries for one failure. So a candidate that fails as
-        often is missed once in twenty times.
+        It is three times the mean number of tries per failure, so a candidate with the same failure
+        rate is missed once in twenty times.
         """
         failed = sum(self._fails(self.best, seed) for seed in range(SAMPLE_SEEDS))
         wanted = -(-3 * SAMPLE_SEEDS // max(failed, 1))
@@ -295,9 +295,9 @@ class _Search:
     def _accept(self, candidate: Tables, times: int = 1) -> bool:
         """Keep the candidate if it fails in the same way with one of its seeds."""
         seed = self.best["run"]["seed"]
-        for each in range(seed, seed + times * self.tries):
-            if self._fails(candidate, each):
-                self.best = {**candidate, "run": {**candidate["run"], "seed": each}}
+        for trial_seed in range(seed, seed + times * self.tries):
+            if self._fails(candidate, trial_seed):
+                self.best = {**candidate, "run": {**candidate["run"], "seed": trial_seed}}
                 faults, operations = len(faults_of(candidate)), len(operations_of(candidate))
                 if self.progress is not None:
                     self.progress(self.simulations, faults, operations)
@@ -325,13 +325,14 @@ class _Search:
         """List the operations of the clients, up to the failure if its time is known."""
         failed_ns = self.failure.time_ns
         operations = [
-            listed(each, history.load_start_ns)
-            for each in sorted(history.operations, key=lambda each: each.index)
-            if each.phase is not Phase.FINAL
-            and not each.is_preload
-            and (failed_ns is None or each.invoke_ns <= failed_ns)
+            listed(operation, history.load_start_ns)
+            for operation in sorted(history.operations, key=lambda operation: operation.index)
+            if operation.phase is not Phase.FINAL
+            and not operation.is_preload
+            and (failed_ns is None or operation.invoke_ns <= failed_ns)
         ]
-        operations.sort(key=lambda each: duration_ns(each["at"]))  # keeps each client's order
+        # The sort is stable, so it keeps each client's order.
+        operations.sort(key=lambda operation: duration_ns(operation["at"]))
         candidate = deepcopy(self.best)
         workload = candidate["workload"]
         for key in ("mix", "keys", "arrival", "value_bytes", "update"):
@@ -343,7 +344,7 @@ class _Search:
         self._fix_tries()
 
     def _calm_down(self) -> None:
-        """Let clients do less, where single operations can't be listed: parts of transactions."""
+        """Lower the request rate when operations can't be listed, as in transactions."""
         while (rate := rate_per_s(self.best["workload"]["arrival"]["rate"])) > RATE_MIN:
             candidate = deepcopy(self.best)
             candidate["workload"]["arrival"]["rate"] = rate_text(rate / 2)
@@ -353,8 +354,8 @@ class _Search:
 
     def _only_one_key(self) -> None:
         operations = operations_of(self.best)
-        for key in sorted({each["key"] for each in operations}):
-            kept = [each for each in operations if each["key"] == key]
+        for key in sorted({operation["key"] for operation in operations}):
+            kept = [operation for operation in operations if operation["key"] == key]
             if self._accept(with_operations(self.best, kept)):
                 return
 
@@ -366,7 +367,7 @@ class _Search:
         pieces = 2
         while (parts := parts_of(self.best)) and pieces <= len(parts):
             for piece in split(parts, pieces):
-                rest = [each for each in parts if not any(each is one for one in piece)]
+                rest = [part for part in parts if not any(part is removed for removed in piece)]
                 if rest and self._accept(with_parts(self.best, rest)):
                     pieces = max(pieces - 1, 2)
                     break
@@ -403,7 +404,7 @@ class _Search:
         self._shorten()
 
     def _simplify(self) -> None:
-        """Try without each disorder of the machine room, and with fewer nodes."""
+        """Try without each simulated network, clock, disk and CPU setting, and with fewer nodes."""
         simulation = self.best.get("simulation", {})
         for table in ("network", "clock", "disk", "processor"):
             if simulation.get(table):
@@ -417,7 +418,7 @@ class _Search:
             self._accept(candidate)
 
     def _be_impatient(self) -> None:
-        """Try less time for settling."""
+        """Try a shorter settling time."""
         if not self.failure.in_flight:
             candidate = deepcopy(self.best)
             candidate["run"]["settle"] = duration_text(SETTLE_NS)
@@ -427,7 +428,7 @@ class _Search:
         """End the load soon after the last event."""
         candidate = deepcopy(self.best)
         ends_ns = [MARGIN_NS, *(end_ns(fault) for fault in faults_of(candidate))]
-        ends_ns += [duration_ns(each["at"]) for each in operations_of(candidate)]
+        ends_ns += [duration_ns(operation["at"]) for operation in operations_of(candidate)]
         load_ns = max(ends_ns) // MILLISECOND_NS * MILLISECOND_NS + MARGIN_NS
         if load_ns < duration_ns(candidate["run"].get("duration", "10s")):
             candidate["run"]["duration"] = duration_text(load_ns)

@@ -1,4 +1,4 @@
-"""What happened in a simulation, in words and in order: for failures that were made small."""
+"""A text timeline of a simulation, for shrunk failures."""
 
 from collections.abc import Iterator
 
@@ -20,7 +20,7 @@ _TOLD = {
 
 
 def story(history: History, failure: Failure | None) -> list[str]:
-    """Return one line per moment, times in milliseconds after the start of the load."""
+    """Return one line per event, with times in milliseconds after the start of the load."""
     start_ns = history.load_start_ns
     moments = [*_faults(history), *_events(history), *_operations(history)]
     lines = [
@@ -55,7 +55,7 @@ def _events(history: History) -> Iterator[Moment]:
 
 
 def _matters(event: NodeEvent) -> bool:
-    """Return whether an event belongs to the story: what changes nothing is left out."""
+    """Return whether an event belongs in the timeline; those that change nothing do not."""
     fields = event.fields
     match event.name:
         case "node_started":
@@ -77,15 +77,15 @@ def _matters(event: NodeEvent) -> bool:
 
 def _operations(history: History) -> Iterator[Moment]:
     for operation in history.operations:
-        words = _asked(operation)
+        request = _asked(operation)
         if operation.complete_ns is None:
-            yield operation.invoke_ns, f"{operation.client} asks to {words}; the run ends first"
+            yield operation.invoke_ns, f"{operation.client} asks to {request}; the run ends first"
             continue
         if operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
             yield operation.complete_ns, f"read back: {operation.key} holds {_seen(operation)}"
             continue
-        yield operation.invoke_ns, f"{operation.client} asks to {words}"
-        yield operation.complete_ns, f"{operation.client}: {_answered(operation)} ({words})"
+        yield operation.invoke_ns, f"{operation.client} asks to {request}"
+        yield operation.complete_ns, f"{operation.client}: {_answered(operation)} ({request})"
 
 
 def _asked(operation: Operation) -> str:
@@ -106,9 +106,9 @@ def _asked(operation: Operation) -> str:
 
 def _answered(operation: Operation) -> str:
     if operation.outcome is Outcome.OK:
-        found = "" if operation.kind.is_write else f": {_seen(operation)}"
+        result = "" if operation.kind.is_write else f": {_seen(operation)}"
         by = f", counting {', '.join(operation.replicas)}" if operation.replicas else ""
-        return f"ok from {operation.node}{by}{found}"
+        return f"ok from {operation.node}{by}{result}"
     return f"{operation.outcome.value} at {operation.node}: {operation.error}"
 
 
@@ -116,5 +116,6 @@ def _seen(operation: Operation) -> str:
     if not operation.seen:
         return "nothing"
     return " and ".join(
-        f"{each.write_id}{' (deleted)' if each.tombstone else ''}" for each in operation.seen
+        f"{version.write_id}{' (deleted)' if version.tombstone else ''}"
+        for version in operation.seen
     )

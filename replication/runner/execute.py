@@ -55,21 +55,21 @@ class Stage(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class Progress:
-    """One moment of one side of a run. Counts are of operations that have ended."""
+    """A progress report for one side of a run. Counts are of completed operations."""
 
     family: Family
     stage: Stage
     elapsed_ns: int  # of the load while loading, else since the start of the side
-    total_ns: int  # how long the load is
+    total_ns: int  # duration of the load
     ok: int = 0
     fail: int = 0
     unknown: int = 0
-    fault: str = ""  # the faults in force, in words
+    fault: str = ""  # description of the active faults
 
 
 PROGRESS_S = 0.1
 HEAL_TIMEOUT_S = 2.0
-REGIONS = 0  # what lies between regions, among the link rules that are numbered by fault
+REGIONS = 0  # key of the inter-region link rules; the other keys are fault numbers
 READ_REPAIR_NS_MAX = 1_000_000_000  # for repairs that the final reads have begun
 COMPARED_KEYS_MAX = 1_000  # during the load; more would cost more than the load itself
 
@@ -86,16 +86,16 @@ async def execute(
     closely: bool = False,
     load_only: bool = False,
 ) -> "Side":
-    """Start ``system``, put the plan on it, stop it, and return what happened.
+    """Start ``system``, run the plan on it, stop it, and return the finished side.
 
-    ``earlier`` is what the other side, which ran first, has ``resolved``. With ``closely`` replicas
-    are compared during the load too, for systems that are not disturbed by it. With ``load_only``
-    the run ends with the load.
+    ``earlier`` holds the faults as ``resolved`` by the side that ran first. With ``closely``,
+    replicas are also compared during the load; use it only for systems that this does not disturb.
+    With ``load_only`` the run ends with the load.
 
-    A node that ends unasked, or does not start, breaks the run: it ends early and
-    ``history.problems`` says why. So does a cancellation (Ctrl-C), which is swallowed:
-    ``history.interrupted`` is set and the caller goes on with what was recorded. On every way out
-    everything is healed and no node is left.
+    If a node exits unexpectedly or does not start, the run ends early and ``history.problems`` says
+    why. A cancellation (Ctrl-C) also ends it and is swallowed: ``history.interrupted`` is set and
+    the caller continues with what was recorded. On every exit path all faults are healed and all
+    nodes are stopped.
     """
     side = Side(plan, family, system, earlier or {}, tell)
     await side.run(closely, load_only)
@@ -103,10 +103,10 @@ async def execute(
 
 
 class Side:
-    """The execution of one side, and the history that grows with it.
+    """The execution of one side, and the history that it records.
 
-    Whoever looks on may read what ``driver`` has recorded, and let ``nemesis`` do more than is
-    planned.
+    An observer may read the operations in ``driver``, and inject unplanned faults through
+    ``nemesis``.
     """
 
     def __init__(
@@ -164,10 +164,10 @@ class Side:
         """Run all stages; failures of the system end up in the history."""
         ticker = asyncio.create_task(self._tick())
         try:
-            async with AsyncExitStack() as ending:  # the last one comes first
-                ending.push_async_callback(self._system.stop)
-                ending.callback(self._enter, Stage.STOPPING)
-                ending.push_async_callback(self._heal)
+            async with AsyncExitStack() as cleanup:  # callbacks run in reverse order
+                cleanup.push_async_callback(self._system.stop)
+                cleanup.callback(self._enter, Stage.STOPPING)
+                cleanup.push_async_callback(self._heal)
                 await self._unless_broken(self._stages(closely, load_only))
         except (asyncio.CancelledError, KeyboardInterrupt):
             self.history.interrupted = True
@@ -190,7 +190,7 @@ class Side:
         contexts = await self._preload() if self._plan.preload else {}
         watching = asyncio.create_task(self._compare_replicas()) if closely else None
         try:
-            with quiet_collector():  # it takes its time, so before the load has a start
+            with quiet_collector():  # entering is slow, so do it before the start time is set
                 await self._load(contexts)
         finally:
             if watching is not None:
@@ -269,16 +269,16 @@ class Side:
             history.driver = self.driver.report(end_cpu - start_cpu, (end_ns - start_ns) / 1e9)
 
     async def _compare_replicas(self) -> None:
-        """Compare the replicas during the load, when writes on their way make them differ."""
-        known: Known = {}
+        """Compare the replicas during the load, when in-flight writes make them differ."""
+        cache: Known = {}
         while len(self._plan.keys()) <= COMPARED_KEYS_MAX:
             await asyncio.sleep(PROGRESS_S)
             contents = await all_contents(self._system, self.nemesis.operator.members)
-            found = sample(contents, self._clock.now_ns(), absent_differ=False, known=known)
-            self.history.samples.append(found)
+            comparison = sample(contents, self._clock.now_ns(), absent_differ=False, known=cache)
+            self.history.samples.append(comparison)
 
     async def _judge(self) -> None:
-        """Settle, read every key back, and take stock of every replica."""
+        """Settle, read every key back, and record the contents of every replica."""
         history, system = self.history, self._system
         operator = self.nemesis.operator
         self._enter(Stage.SETTLING)
@@ -290,8 +290,8 @@ class Side:
         history.settle_end_ns = self._clock.now_ns()
         self._enter(Stage.READING_BACK)
         await self._read_back()
-        # Reading every key back is what makes read repair mend the rest: look once more. Replicas
-        # that were equal get as long as before, since late writes of the load may have come.
+        # Reading every key back triggers read repair, so compare again. Replicas that had converged
+        # get the full time limit again, since delayed writes of the load may have arrived.
         if history.samples[-1].differing:
             limit_ns = READ_REPAIR_NS_MAX
         await settle(system, operator, self._serving_ns, limit_ns, history.samples)
@@ -316,7 +316,7 @@ class Side:
             await until_serving(self._system, operator, self._serving_ns)
 
     async def _unless_broken(self, work: Coroutine[Any, Any, None]) -> None:
-        """Do ``work``, but give up as soon as a node ends without being asked to."""
+        """Run ``work``, but abort as soon as a node exits unexpectedly."""
         task = asyncio.create_task(work)
         failed = asyncio.create_task(self._system.failed.wait())
         try:
@@ -330,7 +330,7 @@ class Side:
             await asyncio.wait((task,))
 
     async def _heal(self) -> None:
-        """Heal the remaining faults, however the run ended. Bounded."""
+        """Heal the remaining faults within ``HEAL_TIMEOUT_S``, however the run ended."""
         try:
             async with asyncio.timeout(HEAL_TIMEOUT_S):
                 await self.nemesis.heal_all()
@@ -346,7 +346,7 @@ class Side:
         """Complete the history, however the run ended."""
         history, account = self.history, self._system.account()
         history.operations = self.driver.operations
-        # A run that is cut short has no load after its end.
+        # If the run ended early, so did the load.
         history.load_end_ns = min(history.load_end_ns, self._clock.now_ns())
         history.faults = sorted(self.nemesis.records, key=lambda record: record.number)
         history.nodes = list(self.nemesis.operator.ran)
@@ -408,7 +408,7 @@ class Side:
 
 
 async def _first_failure(background: asyncio.Task[None], work: Coroutine[Any, Any, None]) -> None:
-    """Do ``work``; when the task in the background fails meanwhile, end at once with its error."""
+    """Run ``work``; if ``background`` fails meanwhile, cancel ``work`` and raise that error."""
     task = asyncio.create_task(work)
     try:
         await asyncio.wait((task, background), return_when=asyncio.FIRST_COMPLETED)
@@ -432,10 +432,10 @@ async def execute_both(
 ) -> dict[Family, History]:
     """Run the leader side, then the leaderless side; return the history of each that was begun.
 
-    ``make`` makes the system of a side when it is due, ``keep`` is given each history as soon as
-    its side has ended. What the faults of the first side were resolved to, nodes and times, is what
-    the second side gets, unless the scenario names a target for each. A side that broke or was
-    interrupted is the last one.
+    ``make`` creates the system of a side when its turn comes, and ``keep`` receives each history as
+    soon as its side has ended. The second side gets its faults on the same nodes and at the same
+    times as the first, unless the scenario names a target for each. No further side runs after one
+    has failed or was interrupted.
     """
     histories: dict[Family, History] = {}
     earlier: Mapping[int, ResolvedFault] = {}

@@ -1,8 +1,8 @@
-"""The effect of each kind of fault on a node, and its healing.
+"""Fault handlers, which inject and heal each kind of fault.
 
-A fault is a course of two parts: what is done comes before the ``yield``, what undoes it behind.
-The second part of one that is momentary follows at once. Each part notes the evidence that it
-worked.
+A handler is an async generator (``Course``): it injects the fault before its ``yield`` and heals it
+afterwards. For a momentary fault the second part follows immediately. Each part records evidence
+that it worked.
 """
 
 import asyncio
@@ -27,7 +27,7 @@ class Note(Protocol):
 
 
 async def kill(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """End the process; start it again."""
+    """Kill the process; restart it when the fault ends."""
     machine.keep_down(fault.number)
     note(await machine.system.kill(machine.node))
     yield
@@ -46,7 +46,7 @@ async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 
 
 async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """End the process and take its disk away; start it on an empty one."""
+    """Kill the process and erase its disk; restart it empty when the fault ends."""
     machine.keep_down(fault.number)
     note(await machine.system.kill(machine.node))
     note(await machine.system.wipe(machine.node))
@@ -55,7 +55,7 @@ async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 
 
 async def restart(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Let the process end by itself and start it again at once."""
+    """Shut the node down gracefully and restart it immediately."""
     if not machine.system.is_running(machine.node):
         note(Evidence(f"{machine.node} was not running", False))
         return
@@ -65,14 +65,14 @@ async def restart(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 
 
 async def pause(machine: Machine, _: PlannedFault, note: Note) -> Course:
-    """Stop the process where it stands; let it go on."""
+    """Suspend the process; resume it when the fault ends."""
     note(await machine.system.pause(machine.node))
     yield
     note(await machine.system.resume(machine.node))
 
 
 async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Stop the process again and again, as a long garbage collection or a busy neighbour does."""
+    """Pause the process repeatedly, like long garbage collections or a noisy neighbour."""
     stops = 0
 
     async def go_on() -> None:
@@ -86,22 +86,22 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 
     stuttering = asyncio.create_task(go_on())
     yield
-    # The healer holds the machine, so it is not stopped now.
+    # The caller holds ``machine.busy`` while healing, so the process is not paused now.
     stuttering.cancel()
     await asyncio.wait((stuttering,))
     if not stuttering.cancelled():
         stuttering.result()
-    words = f"{machine.node} stood still {stops} times for {duration_text(fault.delay_ns)}"
-    note(Evidence(words, stops > 0))
+    message = f"{machine.node} stood still {stops} times for {duration_text(fault.delay_ns)}"
+    note(Evidence(message, stops > 0))
 
 
 async def clock(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Put the clocks wrong; put them right."""
-    wrong = fault.clock
-    assert wrong is not None, "it says how the clock is wrong"
-    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, wrong), "now", wrong))
+    """Skew the node's clocks; correct them when the fault ends."""
+    skew = fault.clock
+    assert skew is not None, "it says how the clock is wrong"
+    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, skew), "now", skew))
     yield
-    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, None), "again", wrong))
+    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, None), "again", skew))
 
 
 def _clock_evidence(
@@ -113,14 +113,14 @@ def _clock_evidence(
     if when == "now":
         shown = not fault.offset_ns or (after_ns - before_ns) * fault.offset_ns > 0
     else:
-        # A drift shows in what it has added up to; a strobe may be off right now.
+        # Drift is visible as accumulated error; a strobing clock may be correct at this instant.
         shown = not fault.drift_ppm or before_ns != 0
     before, after = wall_error_words(before_ns), wall_error_words(after_ns)
     return Evidence(f"the wall clock of {node} was {before} and is {after} {when}", shown)
 
 
 async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Let every sync take longer, or none end."""
+    """Slow down or stall every sync."""
     assert fault.disk is not None, "it says what is wrong with the disk"
     before = await machine.set_disk(fault.number, fault.disk)
     yield
@@ -129,15 +129,15 @@ async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Cour
         note(Evidence(str(before if isinstance(before, NoAnswer) else after), False))
         return
     if fault.disk.effect is DiskEffect.STALL:
-        count, fate = after.stalled - before.stalled, "were stuck"
+        count, effect = after.stalled - before.stalled, "were stuck"
     else:
         count = after.slowed - before.slowed
-        fate = f"took {duration_text(fault.disk.slow_ns)} longer"
-    note(Evidence(f"{count} syncs of {machine.node} {fate}", count > 0))
+        effect = f"took {duration_text(fault.disk.slow_ns)} longer"
+    note(Evidence(f"{count} syncs of {machine.node} {effect}", count > 0))
 
 
 async def fill_disk(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Refuse every write, which ends most nodes; make room and start it again."""
+    """Fail every write, which makes most nodes exit; then free the disk and restart the node."""
     before = await machine.set_disk(fault.number, fault.disk)
     yield
     after = await machine.set_disk(fault.number, None)
@@ -145,17 +145,17 @@ async def fill_disk(machine: Machine, fault: PlannedFault, note: Note) -> Course
         refused = 0
         if not isinstance(before, NoAnswer) and not isinstance(after, NoAnswer):
             refused = after.refused - before.refused
-        words = f"{machine.node} wrote nothing while its disk was full"
+        message = f"{machine.node} wrote nothing while its disk was full"
         if refused:
-            words = f"the full disk of {machine.node} refused {refused} writes"
-        note(Evidence(words, refused > 0))
+            message = f"the full disk of {machine.node} refused {refused} writes"
+        note(Evidence(message, refused > 0))
     else:
         note(machine.system.refused_write(machine.node))
         note(*await machine.bring_back(fault.number))
 
 
 async def cut_power(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """End the process and take what was not synced; start it again."""
+    """Kill the process and drop its unsynced writes; restart it when the fault ends."""
     assert fault.disk is not None, "it says how much is left"
     machine.keep_down(fault.number)
     note(*await machine.system.cut_power(machine.node, torn=fault.disk.torn))
@@ -181,16 +181,16 @@ _DISKS = {
 
 
 def course(machine: Machine, fault: PlannedFault, note: Note) -> Course:
-    """Return the course of a fault on ``machine``, not yet begun."""
-    make = _KINDS[fault.kind] if fault.disk is None else _DISKS[fault.disk.effect]
-    return make(machine, fault, note)
+    """Return the handler of a fault on ``machine``, not yet started."""
+    handler = _KINDS[fault.kind] if fault.disk is None else _DISKS[fault.disk.effect]
+    return handler(machine, fault, note)
 
 
 LINKS_NAMED_MAX = 6
 
 
 class Links:
-    """All rules for the links of one system: each fault adds its own and takes them away."""
+    """The link rules of one system: each fault adds its own and removes them when healed."""
 
     def __init__(self, system: System, clients: Iterable[str]) -> None:
         self._system = system
@@ -199,28 +199,28 @@ class Links:
         self._changing = asyncio.Lock()
 
     async def add(self, number: int, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        """Put rules in force; return when they hold everywhere, with what was said of it."""
+        """Add rules; return the system's evidence once they apply on every node."""
         async with self._changing:
             self._rules[number] = rules
             return await self._apply()
 
     async def strike(self, number: int, rules: Sequence[LinkRule], note: Note) -> Course:
-        """Put rules in force; take them away and note what befell messages meanwhile."""
+        """Apply rules; when the fault ends, remove them and record the affected messages."""
         if not rules:
             note(Evidence("no link was touched", False))
             return
         verb = rules[0].verb
         links = sorted({(rule.source, rule.destination) for rule in rules})
         before = await self._system.struck(verb, links)
-        said = await self.add(number, rules)
-        note(*said)
+        evidence = await self.add(number, rules)
+        note(*evidence)
         yield
         after = await self._system.struck(verb, links)
         async with self._changing:
             del self._rules[number]
             note(*await self._apply())
         counts = {link: after[link] - before[link] for link in links}
-        if not said:
+        if not evidence:
             note(self._evidence(verb, counts))
 
     async def _apply(self) -> Sequence[Evidence]:
@@ -228,14 +228,16 @@ class Links:
         return await self._system.set_links(rules)
 
     def _evidence(self, verb: str, counts: Mapping[Link, int]) -> Evidence:
-        hit = {link: count for link, count in counts.items() if count > 0}
-        if not hit:
+        affected = {link: count for link, count in counts.items() if count > 0}
+        if not affected:
             return Evidence(f"no message was {verb} on {len(counts)} links", False)
-        between = sum(count for link, count in hit.items() if self._clients.isdisjoint(link))
-        with_clients = sum(hit.values()) - between
-        most = sorted(hit, key=lambda link: -hit[link])[:LINKS_NAMED_MAX]
-        named = ", ".join(f"{source} to {to} {hit[source, to]}" for source, to in most)
-        words = f"{between} messages between nodes"
+        between = sum(count for link, count in affected.items() if self._clients.isdisjoint(link))
+        with_clients = sum(affected.values()) - between
+        busiest = sorted(affected, key=lambda link: -affected[link])[:LINKS_NAMED_MAX]
+        named = ", ".join(f"{source} to {to} {affected[source, to]}" for source, to in busiest)
+        message = f"{between} messages between nodes"
         if with_clients:
-            words += f" and {with_clients} between clients and nodes"
-        return Evidence(f"{words} {verb} on {len(hit)} of {len(counts)} links ({named})", True)
+            message += f" and {with_clients} between clients and nodes"
+        return Evidence(
+            f"{message} {verb} on {len(affected)} of {len(counts)} links ({named})", True
+        )

@@ -1,11 +1,11 @@
-"""The load driver: performs the sessions of all clients, each a single thread of operations.
+"""The load driver: runs the sessions of all clients, each a sequence of operations.
 
-In an open loop an operation starts when it is due, or as soon as its client has ended the one
-before; latency counts from the due time all the same, so a stall is charged to every operation that
-it delayed. In a closed loop an operation starts when the one before has ended.
+In an open loop an operation starts when it is due, or as soon as its client has completed the
+previous one. Latency always counts from the due time, so a stall is charged to every operation that
+it delayed. In a closed loop an operation starts when the previous one has completed.
 
-There is no task per client or per operation: a client is an object that is called when an answer
-has come or a moment has been reached.
+There is no task per client or per operation: a client is an object that is called when a response
+arrives or a timer fires.
 """
 
 import asyncio
@@ -33,14 +33,14 @@ from replication.system import Clock, Connection
 
 
 class Target(Protocol):
-    """As much of a ``replication.system.System`` as a load needs."""
+    """The part of ``replication.system.System`` that the load driver needs."""
 
     @property
     def clock(self) -> Clock:
-        """The time of the history."""
+        """The clock of the history's timestamps."""
 
     def connect(self, client: str, sink: Sink) -> Connection:
-        """Return the way of ``client`` to the nodes; results go to ``sink``."""
+        """Return the connection of ``client`` to the nodes; results go to ``sink``."""
 
 
 @dataclass(slots=True)
@@ -59,7 +59,7 @@ class Window:
 
 
 class Driver:
-    """Performs sessions on a target and keeps what became of every operation."""
+    """Runs sessions against a target and records the outcome of every operation."""
 
     def __init__(self, target: Target) -> None:
         self.target = target
@@ -68,9 +68,9 @@ class Driver:
         self.counts = dict.fromkeys(Outcome, 0)
         self.sent = 0
         self.unsent = 0  # due before the end of the load, but their client was busy until then
-        self.failure: BaseException | None = None  # a mistake of ours that ended the load
+        self.failure: BaseException | None = None  # an internal error that ended the load
         self.active = 0
-        self.lags_ns = array("q")  # of operations that started by the clock
+        self.lags_ns = array("q")  # send lag of operations started by a timer
         self._sent_before = 0  # operations that ``report`` leaves out
         self._clients: list[_Client] = []
         self._idle = asyncio.Event()
@@ -78,12 +78,12 @@ class Driver:
     async def run(
         self, work: Iterable[tuple[Session, Iterator[PlannedOperation]]], window: Window
     ) -> None:
-        """Perform the work in ``window`` and wait until every operation has ended.
+        """Run the sessions within ``window`` and wait until every operation has ended.
 
-        That is at most an operation's timeout after the window's end. When cancelled, what is in
-        progress stays in the history without a completion (see ``Session.abandon``).
+        That takes at most one operation timeout after the window's end. On cancellation, operations
+        in progress stay in the history without a completion (see ``Session.abandon``).
         """
-        self._clients = [_Client(self, *each, window) for each in work]
+        self._clients = [_Client(self, *session_work, window) for session_work in work]
         self._idle.clear()
         self.active = len(self._clients)
         if not self._clients:
@@ -99,7 +99,7 @@ class Driver:
             raise self.failure
 
     def record(self, operation: Operation) -> None:
-        """Keep an operation that has ended."""
+        """Record an operation that has ended."""
         self.operations.append(operation)
         self.counts[operation.outcome] += 1
 
@@ -109,20 +109,20 @@ class Driver:
         self._sent_before = self.sent
 
     def client_done(self) -> None:
-        """One client has nothing more to do."""
+        """Note that one client has finished."""
         self.active -= 1
         if not self.active:
             self._idle.set()
 
     def fail(self, error: BaseException) -> None:
-        """End the load because of a mistake of ours; ``run`` raises it."""
+        """Abort the load because of an internal error, which ``run`` then raises."""
         self.failure = error
         self._idle.set()
 
     def report(self, cpu_seconds: float, seconds: float) -> DriverReport:
-        """Return how well the load kept to its plan; ``cpu_seconds`` were used in ``seconds``."""
+        """Report how well the load kept to its schedule, given ``cpu_seconds`` in ``seconds``."""
         lags = sorted(self.lags_ns)
-        p50, p99 = (lags[int(len(lags) * share)] if lags else 0 for share in (0.5, 0.99))
+        p50, p99 = (lags[int(len(lags) * quantile)] if lags else 0 for quantile in (0.5, 0.99))
         cpu_share = cpu_seconds / seconds if seconds > 0 else 0.0
         return DriverReport(
             planned=self.sent - self._sent_before + self.unsent,
@@ -136,7 +136,7 @@ class Driver:
 
 
 class _Client:
-    """One session, performed: at most one attempt or one moment is outstanding."""
+    """Runs one session, which waits for at most one attempt or one scheduled time."""
 
     def __init__(
         self,
@@ -151,10 +151,10 @@ class _Client:
         self._window = window
         self._clock = driver.clock
         self._connection = driver.target.connect(session.client.name, self)
-        self._attempt: Attempt | None = None  # that is waited for
-        self._alarm_ns: int | None = None  # when it is looked at whether one has timed out
+        self._attempt: Attempt | None = None  # the outstanding attempt
+        self._alarm_ns: int | None = None  # time of the next timeout check
         self._stopped = False
-        self._transaction = "", 0  # the last one, and when it was to begin
+        self._transaction = "", 0  # id and intended start of the latest transaction
 
     def start(self) -> None:
         self._go_on(self._next, 0)
@@ -168,13 +168,13 @@ class _Client:
             self._record(operation)
 
     def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
-        """Take a result; one that comes too late is dropped."""
+        """Handle a result; a late one is dropped."""
         if attempt is self._attempt:
             self._attempt = None
             self._go_on(self._session.answered, self._clock.now_ns(), result)
 
     def _look_at_deadline(self, when_ns: int) -> None:
-        """One timer per client, set anew only when it goes off: most attempts are answered."""
+        """Check for a timeout. One timer per client suffices, since most attempts are answered."""
         if when_ns != self._alarm_ns:
             return
         self._alarm_ns = None
@@ -195,7 +195,7 @@ class _Client:
         self._go_on(self._session.resume, self._clock.now_ns())
 
     def _go_on(self, decide: Callable[..., Step | None], *arguments: Any) -> None:
-        """Do one step after the other until something has to be waited for."""
+        """Run steps until one has to wait."""
         if self._stopped:
             return
         try:
@@ -222,11 +222,11 @@ class _Client:
         return self._next(step.rest_ns)
 
     def _record(self, operation: Operation) -> None:
-        """Keep an operation that has ended, and with it the others of its transaction."""
+        """Record an operation that has ended, and the other operations of its transaction."""
         self._driver.record(operation)
         if operation.transaction is not None:
-            for each in self._session.others():
-                self._driver.record(each)
+            for other in self._session.others():
+                self._driver.record(other)
 
     def _next(self, rest_ns: int) -> Step | None:
         """Begin the next operation if it is time; None when there is nothing to do right now."""
@@ -261,7 +261,7 @@ class _Client:
         if planned.transaction is not None:
             if planned.transaction != self._transaction[0]:
                 self._transaction = planned.transaction, intended_ns
-            _, intended_ns = self._transaction  # its parts count from its beginning
+            _, intended_ns = self._transaction  # all its operations share this start time
         return self._session.begin(
             now_ns,
             planned,
@@ -271,11 +271,11 @@ class _Client:
         )
 
     def _finish(self, planned: PlannedOperation | None) -> None:
-        """There is nothing more to do; ``planned`` was due and comes too late."""
+        """Finish this client; ``planned``, if given, was not sent before the window closed."""
         if planned is not None and planned.due_ns is not None:
             assert self._window.end_ns is not None, "without an end nothing comes too late"
             last_ns = self._window.end_ns - self._window.start_ns
-            late = (each.due_ns for each in self._planned)
+            late = (operation.due_ns for operation in self._planned)
             self._driver.unsent += planned.due_ns < last_ns
             self._driver.unsent += sum(due_ns is not None and due_ns < last_ns for due_ns in late)
         self._stopped = True
@@ -284,9 +284,9 @@ class _Client:
 
 @contextmanager
 def quiet_collector() -> Iterator[None]:
-    """While inside, the garbage collector leaves the growing history alone.
+    """Disable the garbage collector while the history grows.
 
-    A full collection over it would hold every client up for tens of milliseconds.
+    A full collection over the history would stall every client for tens of milliseconds.
     """
     if not gc.isenabled():
         yield

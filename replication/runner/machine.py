@@ -1,4 +1,4 @@
-"""One machine that faults strike: several may do so at once, and each is healed by itself."""
+"""The fault state of one node. Faults may overlap, and each is healed separately."""
 
 import asyncio
 from typing import TypeVar
@@ -11,9 +11,9 @@ T = TypeVar("T")
 
 
 class Machine:
-    """The faults of one node, its clocks and its disk, by number.
+    """The active process, clock and disk faults of one node, by fault number.
 
-    Hold ``busy`` to strike or to heal: a node must not be killed while it is being started.
+    Hold ``busy`` to inject or heal a fault: a node must not be killed while it is being started.
     """
 
     def __init__(self, system: System, node: NodeId) -> None:
@@ -25,49 +25,49 @@ class Machine:
         self._disks: dict[int, DiskFault] = {}
 
     def keep_down(self, number: int) -> None:
-        """Do not start it again until this fault is healed, whatever else is."""
+        """Keep the node down until this fault is healed, even if other faults are."""
         self._down.add(number)
 
     async def bring_back(self, number: int) -> list[Evidence]:
-        """Start it, unless it runs or another fault keeps it down."""
+        """Start the node, unless it is running or another fault keeps it down."""
         self._down.discard(number)
         if self._down or self.system.is_running(self.node):
             return []
         return [await self.system.start_node(self.node)]
 
     async def set_clock(self, number: int, fault: ClockFault | None) -> tuple[int, int] | NoAnswer:
-        """Put the clock fault of this number in force, or out of it; all that are in force add up.
+        """Set the clock fault ``number``, or clear it with None; active faults add up.
 
-        Returns the error of the wall clock before and after, in ns; or why nobody says. A node that
-        is paused learns of it when it goes on.
+        Returns the wall clock's error before and after, in ns, or NoAnswer with the reason. A
+        paused node gets the change when it resumes.
         """
         _put(self._clocks, number, fault)
         faults = self._clocks.values()
-        together = ClockFault(
-            offset_ns=sum(each.offset_ns for each in faults),
-            drift_ppm=sum(each.drift_ppm for each in faults),
-            strobe_ns=max((each.strobe_ns for each in faults), default=0),
+        combined = ClockFault(
+            offset_ns=sum(active.offset_ns for active in faults),
+            drift_ppm=sum(active.drift_ppm for active in faults),
+            strobe_ns=max((active.strobe_ns for active in faults), default=0),
         )
         try:
-            return await self.system.set_clock(self.node, together)
+            return await self.system.set_clock(self.node, combined)
         except NoAnswer as reason:
             return reason
 
     async def set_disk(self, number: int, fault: DiskFault | None) -> DiskCounts | NoAnswer:
-        """Put the disk fault of this number in force, or out of it; all that are in force add up.
+        """Set the disk fault ``number``, or clear it with None; active faults add up.
 
-        Returns how many syncs were struck before, or why nobody says.
+        Returns how many syncs were affected so far, or NoAnswer with the reason.
         """
         _put(self._disks, number, fault)
         faults = self._disks.values()
-        effects = {each.effect for each in faults}
-        together = DiskState(
-            slow_ns=sum(each.slow_ns for each in faults),
+        effects = {active.effect for active in faults}
+        combined = DiskState(
+            slow_ns=sum(active.slow_ns for active in faults),
             stalled=DiskEffect.STALL in effects,
             full=DiskEffect.FULL in effects,
         )
         try:
-            return await self.system.set_disk(self.node, together)
+            return await self.system.set_disk(self.node, combined)
         except NoAnswer as reason:
             return reason
 

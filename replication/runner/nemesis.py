@@ -1,8 +1,8 @@
-"""Carries out the faults of a plan on a system, in step with its schedule.
+"""Injects and heals the faults of a plan on schedule.
 
-Roles are resolved at the moment a fault is due. Every fault leaves evidence: what became of a
-process, or messages that were counted as dropped or delayed. A fault without evidence is marked as
-not effective, and says why.
+Roles are resolved to nodes when a fault is due. Every fault leaves evidence: the state of a
+process, or counts of dropped or delayed messages. A fault without evidence is marked as not
+effective, with the reason.
 """
 
 import asyncio
@@ -40,11 +40,11 @@ class _Active:
         self.evidence += evidence
 
     async def begin(self) -> None:
-        await even_if_one_fails(_begin(*each) for each in self.courses)
+        await even_if_one_fails(_begin(*handler) for handler in self.courses)
 
     async def end(self) -> None:
         """Heal the fault; inject it first, if it is momentary."""
-        await even_if_one_fails(_end(*each) for each in self.courses)
+        await even_if_one_fails(_end(*handler) for handler in self.courses)
 
 
 async def _begin(course: Course, busy: asyncio.Lock) -> None:
@@ -70,13 +70,13 @@ class Nemesis:
         links: Links,
         earlier: Mapping[int, ResolvedFault],
     ) -> None:
-        """``earlier`` is what the side that ran before has resolved.
+        """``earlier`` holds the faults as resolved by the side that ran first.
 
-        ``at_ns`` of its planned faults is when they really happened there.
+        Their ``planned.at_ns`` is the time at which they were actually injected on that side.
         """
         self.records: list[FaultRecord] = []
         self.resolved: dict[int, ResolvedFault] = {}
-        self.healed_ns = 0  # when the last one was
+        self.healed_ns = 0  # when the last fault was healed
         self._plan = plan
         self._family = family
         self._has_leader = has_leader
@@ -94,9 +94,9 @@ class Nemesis:
         Raises NodeFailed when a node does not come back.
         """
         self._load_start_ns = load_start_ns
-        # What is due at the same time stays in the order of the schedule.
+        # Steps that are due at the same time keep their order in the schedule.
         steps = [(self._due_ns(step), step) for step in schedule(self._plan, self._family)]
-        steps.sort(key=lambda each: each[0])
+        steps.sort(key=lambda timed_step: timed_step[0])
         injected: dict[int, asyncio.Task[None]] = {}
         try:
             async with asyncio.TaskGroup() as tasks:
@@ -111,15 +111,15 @@ class Nemesis:
             raise errors.exceptions[0] from None
 
     def in_force(self) -> list[ResolvedFault]:
-        """Return what holds right now."""
+        """Return the active faults."""
         return [active.resolved for active in self._active.values()]
 
     def words(self) -> str:
-        """Return the faults in force, in words."""
+        """Describe the active faults."""
         return "; ".join(resolved.words for resolved in self.in_force())
 
     def _due_ns(self, step: Step) -> int:
-        """Return when a step is due: a fault that the other side had first, as late as there."""
+        """Return when a step is due; a shared fault is injected as late as on the first side."""
         fault, before = step.fault, self._earlier.get(step.fault.number)
         if step.action is Action.HEAL or before is None or not fault.shared_target:
             return step.at_ns
@@ -127,15 +127,15 @@ class Nemesis:
         return min(before.planned.at_ns, until_ns - 1)
 
     async def heal_all(self) -> None:
-        """Heal all faults in force when a run ends early.
+        """Heal all active faults when a run ends early.
 
         Nodes that are down stay down: the cluster is about to be stopped.
         """
         for number in sorted(self._active):
             active = self._active[number]
             if active.resolved.planned.takes_down:
-                for each, _ in active.courses:
-                    await each.aclose()
+                for handler, _ in active.courses:
+                    await handler.aclose()
             else:
                 await active.end()
             self._close(self._active.pop(number))
@@ -146,7 +146,7 @@ class Nemesis:
     # One fault.
 
     async def inject(self, fault: PlannedFault) -> None:
-        """Do what a fault does, to whom it is for; return when it holds."""
+        """Resolve a fault's targets and inject it; return once it is in effect."""
         record = FaultRecord(
             number=fault.number,
             kind=fault.kind.value,
@@ -159,10 +159,10 @@ class Nemesis:
             deafens=fault.deafens,
         )
         self.records.append(record)
-        found = await self._resolve(fault, record)
-        if found is None:
+        resolution = await self._resolve(fault, record)
+        if resolution is None:
             return
-        resolved, leader = found
+        resolved, leader = resolution
         record.words, record.nodes = resolved.words, list(resolved.nodes)
         record.sides = [list(side) for side in resolved.sides]
         active = self._active[fault.number] = _Active(record, resolved)
@@ -172,15 +172,17 @@ class Nemesis:
         if fault.kind.is_command:
             await self.operator.carry_out(resolved, leader, active.note)
         elif fault.kind.is_of_links:
-            strike = self._links.strike(fault.number, resolved.links, active.note)
-            active.courses = [(strike, asyncio.Lock())]
+            handler = self._links.strike(fault.number, resolved.links, active.note)
+            active.courses = [(handler, asyncio.Lock())]
             await active.begin()
-            # Until every node had been told, messages passed: what was acknowledged before now says
-            # nothing of the fault.
+            # Messages passed until every node had the rules, so operations acknowledged before now
+            # say nothing about the fault.
             record.injected_ns = self._now_ns()
         else:
             machines = [self._machines[node] for node in resolved.nodes]
-            active.courses = [(course(each, fault, active.note), each.busy) for each in machines]
+            active.courses = [
+                (course(machine, fault, active.note), machine.busy) for machine in machines
+            ]
             await (active.end() if fault.kind.is_momentary else active.begin())
         if fault.kind.is_momentary:
             self._close(self._active.pop(fault.number))
@@ -191,11 +193,11 @@ class Nemesis:
         active = self._active.get(number)
         if active is None:
             return
-        # From here on messages pass on some of the links: what is acknowledged from now on says
-        # nothing of the fault.
+        # Some links carry messages again from here on, so operations acknowledged after now say
+        # nothing about the fault.
         ended_ns = self._now_ns() if active.resolved.links else None
         await active.end()
-        # Only now: a run that ends meanwhile has to heal what is left.
+        # Removed only after healing: a run that ends meanwhile has to heal what is left.
         del self._active[number]
         self._close(active, ended_ns)
 
@@ -203,8 +205,8 @@ class Nemesis:
         record = active.record
         self.healed_ns = self._now_ns()
         record.healed_ns = self.healed_ns if ended_ns is None else ended_ns
-        record.evidence = [each.words for each in active.evidence]
-        doubts = [each.words for each in active.evidence if not each.shown]
+        record.evidence = [evidence.words for evidence in active.evidence]
+        doubts = [evidence.words for evidence in active.evidence if not evidence.shown]
         record.effective = bool(active.evidence) and not doubts
         if doubts:
             record.problem = "; ".join(doubts)
@@ -219,7 +221,7 @@ class Nemesis:
         """Return the targets of a fault and the leader; None if a role stays vacant."""
         give_up_ns = self._now_ns() + RESOLVE_TIMEOUT_NS
         if fault.until_ns is not None:
-            # What is left of a long fault shows its effect, so a slow election is waited for.
+            # The rest of a long fault still shows its effect, so wait for a slow election.
             half_ns = (fault.at_ns + fault.until_ns) // 2
             give_up_ns = max(give_up_ns, self._load_start_ns + half_ns)
             give_up_ns = min(give_up_ns, self._load_start_ns + fault.until_ns)
@@ -240,18 +242,18 @@ class Nemesis:
     async def _view(self, fault: PlannedFault, timeout_s: float) -> ClusterView:
         system, members = self._system, tuple(self.operator.members)
         up = [node for node in members if system.is_up(node)]
-        found = await system.statuses(up, timeout_s)
+        statuses = await system.statuses(up, timeout_s)
         leaders = [
             (status.term, node)
-            for node, status in found.items()
+            for node, status in statuses.items()
             if status.role == event_pb2.ROLE_LEADER
         ]
         owners: dict[str, tuple[NodeId, ...]] = {}
         of_key = parse_target(fault.targets[self._family]).key is not None
         if of_key and not self._has_leader:
-            for held in (await all_contents(system, found)).values():
-                for each in held or ():
-                    owners.setdefault(each.key, tuple(each.owners))
+            for contents in (await all_contents(system, statuses)).values():
+                for entry in contents or ():
+                    owners.setdefault(entry.key, tuple(entry.owners))
         return ClusterView(
             family=self._family,
             has_leader=self._has_leader,

@@ -1,4 +1,4 @@
-"""An operator: changes members and the leader, and keeps track of them."""
+"""Executes membership changes and leadership transfers, and tracks the members."""
 
 import asyncio
 from collections.abc import Mapping, Sequence
@@ -17,16 +17,16 @@ VIEW_TIMEOUT_S = 0.25
 
 
 class Operator:
-    """Commands to one cluster, one after the other or several at once."""
+    """Sends operator commands to one cluster; commands may overlap."""
 
     def __init__(
         self, system: System, members: Sequence[NodeId], machines: Mapping[NodeId, Machine]
     ) -> None:
-        self.members = list(members)  # as far as commands have changed them
+        self.members = list(members)  # current members, updated by commands
         self.ran = list(members)  # past and present members
         self._system = system
         self._machines = machines
-        self._unsure = False  # whether ``members`` is right
+        self._unsure = False  # True if ``members`` may be out of date
 
     async def carry_out(self, resolved: ResolvedFault, leader: NodeId | None, note: Note) -> None:
         """Carry out a fault that is a command, and note the result."""
@@ -51,7 +51,7 @@ class Operator:
     async def _replace(
         self, fault: PlannedFault, node: NodeId, leader: NodeId | None, note: Note
     ) -> None:
-        """Kill ``node`` for good and let a spare take its place. Start it if that is refused."""
+        """Kill ``node`` and replace it with a spare; restart it if the change is refused."""
         machine = self._machines[node]
         async with machine.busy:
             machine.keep_down(fault.number)
@@ -75,10 +75,10 @@ class Operator:
         comes: NodeId | None,
         note: Note,
     ) -> bool:
-        """Ask for other members; find out who they are if that failed, or seems to have."""
+        """Request a membership change; query the members if it appears to have failed."""
         done = await self._ask(request, leaves, leader, comes, note)
         if done:
-            self.members[:] = [each for each in self.members if each != leaves]
+            self.members[:] = [member for member in self.members if member != leaves]
             self.members += () if comes is None else (comes,)
         else:
             self._unsure = True
@@ -93,25 +93,26 @@ class Operator:
         about: NodeId | None,
         note: Note,
     ) -> bool:
-        """Ask until it is done, refused for good, or too late; return whether it was done.
+        """Retry a command until it succeeds, is refused for good or times out; True on success.
 
-        The node it is ``about`` tells what it is then.
+        After success, the status of the node ``about`` is recorded as evidence.
         """
         # A leaving node is asked last, since the others stay; a replaced one is dead.
         replaced = request.replace_member.node
-        asked = sorted(
-            (each for each in self.members if each != replaced), key=lambda each: each == last
+        candidates = sorted(
+            (member for member in self.members if member != replaced),
+            key=lambda member: member == last,
         )
-        session = CommandSession(asked, leader, request)
+        session = CommandSession(candidates, leader, request)
         response = await self._answer(session)
         if response is None:
             note(Evidence(session.problem(), False))
             return False
         note(Evidence(session.words(response), True))
         if about is not None:
-            found = await self._system.statuses([about])
+            statuses = await self._system.statuses([about])
             silent = Evidence(f"{about} does not answer", False)
-            note(Evidence(command.looks(found[about]), True) if about in found else silent)
+            note(Evidence(command.looks(statuses[about]), True) if about in statuses else silent)
         return True
 
     async def _answer(self, session: CommandSession) -> control_pb2.CommandResponse | None:
@@ -131,5 +132,5 @@ class Operator:
     async def review(self) -> None:
         """Ask the cluster for its members, if a change may have failed."""
         if self._unsure:
-            found = await self._system.statuses(self.ran, VIEW_TIMEOUT_S)
-            self.members[:] = command.members(self.ran, [*found.values()]) or self.members
+            statuses = await self._system.statuses(self.ran, VIEW_TIMEOUT_S)
+            self.members[:] = command.members(self.ran, [*statuses.values()]) or self.members

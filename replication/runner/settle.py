@@ -1,4 +1,4 @@
-"""After healing: compare what all replicas hold until they agree."""
+"""Waits for convergence after healing, by comparing the contents of all replicas."""
 
 import asyncio
 from collections.abc import Iterable, Mapping, Sequence
@@ -14,7 +14,7 @@ from replication.v1 import control_pb2
 POLL_S = 0.12
 SERVING_POLL_S = 0.01
 SERVING_LIMIT_NS = 30_000_000_000
-EQUAL_IN_A_ROW = 2  # samples: one alone may have been taken from node to node over a write
+EQUAL_IN_A_ROW = 2  # samples; nodes are not read atomically, so one sample may miss a write
 
 Contents = Mapping[NodeId, Sequence[control_pb2.KeyContents] | None]  # None: did not answer
 
@@ -45,19 +45,19 @@ async def settle(
     limit_ns: int,
     samples: list[ContentsSample],
 ) -> None:
-    """Add samples until all owners of every key were equal twice in a row, or for ``limit_ns``.
+    """Sample until the replicas of every key are equal twice in a row, or for ``limit_ns``.
 
-    The limit counts from the moment at which the cluster serves in full: before, nobody can mend
-    anything. Raises NodeFailed when it does not come to that. At least one sample is taken. They go
-    to ``samples`` as they are taken: a run that is cut short keeps them.
+    The limit counts from when the cluster is fully serving, since no repair is possible before.
+    Raises NodeFailed if it is not serving within ``serving_ns``. At least one sample is taken.
+    Samples are appended to ``samples`` immediately, so a run that ends early keeps them.
     """
     clock = system.clock
     give_up_ns = clock.now_ns() + serving_ns
-    until_ns: int | None = None  # once it serves
+    until_ns: int | None = None  # set once the cluster serves
     taken: list[ContentsSample] = []
-    known: Known = {}
+    cache: Known = {}
     while True:
-        taken.append(sample(await _holdings(system, operator), clock.now_ns(), known=known))
+        taken.append(sample(await _holdings(system, operator), clock.now_ns(), known=cache))
         samples.append(taken[-1])
         if until_ns is None:
             missing = await _missing(system, operator)
@@ -65,7 +65,9 @@ async def settle(
                 until_ns = clock.now_ns() + limit_ns
             elif clock.now_ns() >= give_up_ns:
                 raise _never_serves(missing, serving_ns)
-        equal = [not each.differing and not each.unreachable for each in taken[-EQUAL_IN_A_ROW:]]
+        equal = [
+            not recent.differing and not recent.unreachable for recent in taken[-EQUAL_IN_A_ROW:]
+        ]
         settled = len(equal) == EQUAL_IN_A_ROW and all(equal)
         if until_ns is not None and (settled or clock.now_ns() >= until_ns):
             return
@@ -73,16 +75,16 @@ async def settle(
 
 
 async def _holdings(system: System, operator: Operator) -> Contents:
-    """Return what all members hold, and what those who left still have to hand over."""
-    held = dict(await all_contents(system, operator.members))
-    left = [each for each in operator.ran if each not in held and system.is_up(each)]
-    for node, keys in (await all_contents(system, left)).items():
-        held[node] = [each for each in keys or () if each.stand_in]
-    return held
+    """Return the contents of all members, and the data that former members must still hand off."""
+    contents = dict(await all_contents(system, operator.members))
+    former_members = [node for node in operator.ran if node not in contents and system.is_up(node)]
+    for node, keys in (await all_contents(system, former_members)).items():
+        contents[node] = [entry for entry in keys or () if entry.stand_in]
+    return contents
 
 
 async def all_contents(system: System, nodes: Iterable[NodeId]) -> Contents:
-    """Return the contents of all nodes, asked at once."""
+    """Return the contents of all nodes, queried concurrently."""
 
     async def ask(node: NodeId) -> Sequence[control_pb2.KeyContents] | None:
         try:
@@ -90,14 +92,14 @@ async def all_contents(system: System, nodes: Iterable[NodeId]) -> Contents:
         except NoAnswer:
             return None
 
-    asked = list(nodes)
-    answers = await asyncio.gather(*(ask(node) for node in asked))
-    return dict(zip(asked, answers, strict=True))
+    queried = list(nodes)
+    answers = await asyncio.gather(*(ask(node) for node in queried))
+    return dict(zip(queried, answers, strict=True))
 
 
 @dataclass(frozen=True, slots=True)
 class _Entry:
-    """What a node says of one key, with the message that says it."""
+    """One node's parsed report of one key, with the original message."""
 
     said: control_pb2.KeyContents
     key: str
@@ -106,12 +108,12 @@ class _Entry:
     stand_in: bool
 
 
-Known = dict[int, _Entry]  # by the identity of the message, which lives as long as its entry
+Known = dict[int, _Entry]  # cache by ``id()`` of the message, which its entry keeps alive
 
 
 def _entry(said: control_pb2.KeyContents) -> _Entry:
-    written = (version.write_id for version in said.versions)
-    ids = frozenset((each.client_id, each.sequence) for each in written)
+    write_ids = (version.write_id for version in said.versions)
+    ids = frozenset((write_id.client_id, write_id.sequence) for write_id in write_ids)
     return _Entry(said, said.key, frozenset(said.owners), ids, said.stand_in)
 
 
@@ -120,36 +122,36 @@ def sample(
 ) -> ContentsSample:
     """Compare the owners of every key. A key whose owners cannot all be asked counts as differing.
 
-    So does one of which somebody keeps a version in the place of an owner, when no owner has it:
-    it is still to come. Unless ``absent_differ`` is False, for a look while faults last: then only
-    those owners that answer are compared. Versions are the same when their write ids are: an id
-    names one write for ever.
+    So does a key for which a fallback node holds a version that no owner has yet. With
+    ``absent_differ`` False, for sampling during faults, neither rule applies and only the owners
+    that answer are compared. Versions are equal when their write ids are, since ids are never
+    reused.
 
-    ``known`` is filled here, for the next call: most keys of a simulated node are as they were, and
-    come in the same messages.
+    ``known`` is a cache that is refilled for the next call: most keys of a simulated node are
+    unchanged, and arrive as the same message objects.
     """
-    before = {} if known is None else dict(known)
-    now: Known = {} if known is None else known
-    now.clear()
+    old_cache = {} if known is None else dict(known)
+    new_cache: Known = {} if known is None else known
+    new_cache.clear()
     owners: dict[str, set[NodeId]] = {}
-    held: dict[str, dict[NodeId, frozenset[tuple[str, int]]]] = {}
-    to_come: dict[str, set[tuple[str, int]]] = {}
+    stored: dict[str, dict[NodeId, frozenset[tuple[str, int]]]] = {}
+    hinted: dict[str, set[tuple[str, int]]] = {}
     for node, keys in contents.items():
-        for said in keys or ():
-            each = now[id(said)] = before.get(id(said)) or _entry(said)
-            owners.setdefault(each.key, set()).update(each.owners)
-            here = held.setdefault(each.key, {})
-            if each.stand_in:
-                to_come.setdefault(each.key, set()).update(each.ids)
+        for message in keys or ():
+            entry = new_cache[id(message)] = old_cache.get(id(message)) or _entry(message)
+            owners.setdefault(entry.key, set()).update(entry.owners)
+            by_node = stored.setdefault(entry.key, {})
+            if entry.stand_in:
+                hinted.setdefault(entry.key, set()).update(entry.ids)
             else:
-                here[node] = each.ids
+                by_node[node] = entry.ids
     differing = []
     for name in sorted(owners):
         answering = [owner for owner in owners[name] if contents.get(owner) is not None]
-        versions = {held[name].get(owner, frozenset()) for owner in answering}
+        versions = {stored[name].get(owner, frozenset()) for owner in answering}
         missing = absent_differ and (
             len(answering) < len(owners[name])
-            or not to_come.get(name, frozenset()) <= frozenset().union(*versions)
+            or not hinted.get(name, frozenset()) <= frozenset().union(*versions)
         )
         if missing or len(versions) > 1:
             differing.append(name)
@@ -158,23 +160,24 @@ def sample(
 
 
 def replica_contents(contents: Contents) -> list[ReplicaContents]:
-    """Return what every replica holds, as the history keeps it.
+    """Return the contents of every replica in the history's format.
 
-    An owner that has nothing of a key says nothing of it. The others say that it is an owner.
+    An owner that lacks a key does not report it, so its ownership is taken from the other nodes'
+    reports.
     """
-    found = [
+    reported = [
         ReplicaContents(
             node,
             key.key,
             node in key.owners and not key.stand_in,
-            [replace(seen_version(each), value=None) for each in key.versions],
+            [replace(seen_version(version), value=None) for version in key.versions],
         )
         for node, keys in contents.items()
         for key in keys or ()
     ]
-    there = {(each.node, each.key) for each in found if each.owner}
+    present = {(entry.node, entry.key) for entry in reported if entry.owner}
     owners = {
         (owner, key.key) for keys in contents.values() for key in keys or () for owner in key.owners
     }
-    lacking = [each for each in sorted(owners - there) if contents.get(each[0]) is not None]
-    return found + [ReplicaContents(node, key, True) for node, key in lacking]
+    lacking = [pair for pair in sorted(owners - present) if contents.get(pair[0]) is not None]
+    return reported + [ReplicaContents(node, key, True) for node, key in lacking]

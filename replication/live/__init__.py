@@ -1,12 +1,13 @@
-"""Both families on one page, in your hands: ``replication live``.
+"""An interactive page that shows both families side by side: ``replication live``.
 
     page ──{"run": 20}──▶ Show ──▶ Side (leader), Side (leaderless) ──▶ facts ──▶ page
 
-The page owns the clock and asks for what happens next. What comes back are facts with their times,
-not pictures: any moment can be drawn at any speed, and going back costs nothing. ``side`` plays one
-cluster of a plan in the simulator, by the executor that every run has; ``show`` keeps both in step
-and takes commands; ``server`` hands it to a browser on this machine, and ``site`` writes it down as
-files that run in any browser.
+The page controls the clock and requests the next interval. The response consists of facts
+(timestamped observations), not images, so the page can draw any moment at any speed and rewind at
+no cost. ``side`` simulates one cluster of a plan with the ordinary runner; ``show`` keeps both
+sides in lockstep and executes commands; ``server`` serves the page to a local browser, and ``site``
+exports it as static files that run in any browser.
 
-Equal plans and commands give equal facts, here and in a browser, so a lesson is a link.
+The same plan and commands give the same facts, natively and in a browser, so a lesson can be shared
+as a link.
 """

@@ -1,12 +1,12 @@
-"""Questions of a page, and their answers: the same behind a server and inside a browser.
+"""Handles the page's requests, identically behind a server and inside a browser.
 
-    {"open": {"scenario": "leader-crash", "seed": 3, "set": ["w=1"]}}     a new show
-    {"open": {..., "log": [[ns, command], ...], "until": ns}}             an old one, up to a moment
-    {"run": 20}                                                           milliseconds go by
+    {"open": {"scenario": "leader-crash", "seed": 3, "set": ["w=1"]}}     start a show
+    {"open": {..., "log": [[ns, command], ...], "until": ns}}             replay one up to a time
+    {"run": 20}                                                           advance by milliseconds
     {"do": ["kill", "n3"]}
 
-Each answer has the time that the show has come to, and what has happened since the last answer; or
-``error``, a sentence.
+Each response has the show's current time and the facts since the last response, or an ``error``
+message.
 """
 
 from collections.abc import Callable, Mapping
@@ -24,15 +24,15 @@ if TYPE_CHECKING:
     from replication.live.real import RealShow
 
 RUN_MS_MAX = 2_000
-KEYS_MAX = 4  # that the page offers to show
+KEYS_MAX = 4  # keys that the page offers to show
 
 
-# Two clusters in hand: simulated, or else real ones.
+# A pair of running clusters, simulated or real.
 Stage: TypeAlias = "Show | RealShow"
 
 
 class Engine:
-    """One page's show: of the clusters that ``real`` finds up, or else simulated."""
+    """The show of one page: real clusters if ``real`` is given, otherwise simulated ones."""
 
     def __init__(
         self,
@@ -40,7 +40,7 @@ class Engine:
         real: Callable[[], Stage] | None = None,
         failure: "Failure | None" = None,
     ) -> None:
-        """With a ``failure`` it shows that run, closely."""
+        """With a ``failure``, the engine replays that run in detail."""
         self._library = library
         self._failure = failure
         self._real = real
@@ -53,11 +53,11 @@ class Engine:
             self._show = None
 
     def answer(self, question: Any) -> dict[str, Any]:
-        """Do what the page asks for; never raises for what it says."""
+        """Handle a request of the page; an invalid request returns an error instead of raising."""
         try:
             match question:
-                case {"open": dict(what)}:
-                    return self._open(what)
+                case {"open": dict(options)}:
+                    return self._open(options)
                 case {"run": int(ms) | float(ms)} if self._show and 0 <= ms <= RUN_MS_MAX:
                     self._show.run_until(self._show.now_ns + int(ms * MILLISECOND_NS))
                 case {"do": [*command]} if self._show:
@@ -79,17 +79,17 @@ class Engine:
             self.close()
             show = self._failure.show(_log(what), int(what.get("until", 0)))
         else:
-            settings = [str(each) for each in what.get("set", ())]
+            settings = [str(setting) for setting in what.get("set", ())]
             plan = staged(self._library.plan(name, settings, what.get("seed")))
             show = Show(plan, _log(what), int(what.get("until", 0)))
             self.close()
         self._show, plan = show, show.plan
-        told = self._told(show)
+        response = self._told(show)
         families = tuple(Family) if self._failure is None else (self._failure.family,)
         choice = plan.backends[Family.LEADER]
-        leads = load_backend(choice.path)
+        leader_backend = load_backend(choice.path)
         return {
-            **told,
+            **response,
             "real": self._real is not None,
             "scenario": name,
             "seed": plan.seed,
@@ -101,11 +101,11 @@ class Engine:
             "systems": {
                 family.value: load_backend(plan.backends[family].path).title for family in families
             },
-            "one_leader": leads.promises(choice.settings, len(plan.nodes)).has_leader,
+            "one_leader": leader_backend.promises(choice.settings, len(plan.nodes)).has_leader,
             "moments": plan.moments,
             "offered": self._library.systems,
             "scenarios": [*self._library.questions.items()],
-            **({} if self._failure is None else self._failure.about(told["sides"], _log(what))),
+            **({} if self._failure is None else self._failure.about(response["sides"], _log(what))),
         }
 
     def _told(self, show: Stage) -> dict[str, Any]:

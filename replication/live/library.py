@@ -1,7 +1,7 @@
-"""Where plans come from: scenario files, or what was packed of them for a browser.
+"""Sources of plans: scenario files, or plans that were packed for a browser.
 
-Reading a scenario needs libraries that a browser has to fetch first. A plan is plain data, so an
-exported page brings its plans along, and changes their settings by itself.
+Parsing a scenario needs libraries that a browser would have to download. A plan is plain data, so
+an exported page includes its plans and applies setting overrides itself.
 """
 
 import pickle
@@ -18,7 +18,7 @@ from replication.plan.plan import Plan
 from replication.protocol import Family
 from replication.simulation.execute import refuse
 
-HANDS_ON = "steady"  # no fault: they come by hand
+HANDS_ON = "steady"  # has no faults: the user injects them
 HANDS_ON_SETTINGS = ("leaderless.dynamo.quorum=sloppy",)
 LEADERLESS = "cluster.leaderless="
 
@@ -42,9 +42,11 @@ class Installed:
         from replication.plan.scenario import make_plan
 
         if not name:
-            chosen = [each for each in settings if each.startswith(LEADERLESS)]
-            own = HANDS_ON_SETTINGS if not chosen or chosen[-1] == f"{LEADERLESS}dynamo" else ()
-            name, settings = HANDS_ON, (*own, *settings)
+            chosen = [setting for setting in settings if setting.startswith(LEADERLESS)]
+            defaults = (
+                HANDS_ON_SETTINGS if not chosen or chosen[-1] == f"{LEADERLESS}dynamo" else ()
+            )
+            name, settings = HANDS_ON, (*defaults, *settings)
         scenario = load_scenario(name, settings)
         if scenario.variants:
             scenario = load_scenario(f"{name}:{scenario.variants[0]}", settings)
@@ -56,27 +58,27 @@ class Installed:
         """The question of each scenario."""
         from replication.plan.load import list_scenarios
 
-        return {each.name: each.question for each in list_scenarios()}
+        return {scenario.name: scenario.question for scenario in list_scenarios()}
 
     @property
     def systems(self) -> Systems:
         """Every system that can be simulated, with the settings that choose it."""
-        found: dict[str, dict[str, list[str]]] = {family.value: {} for family in Family}
+        systems: dict[str, dict[str, list[str]]] = {family.value: {} for family in Family}
         for name in (*OWN, *(f"{LIKE}{model}" for model in models())):
             backend = load_backend(name)
             chosen = f"cluster.{backend.family.value}={name}"
-            found[backend.family.value][backend.title] = [
+            systems[backend.family.value][backend.title] = [
                 chosen,
                 *([RANGES] if name == "sharded" else []),
             ]
             if name == "primary_backup":
-                found[backend.family.value] |= {title: [chosen, more] for title, more in VARIANTS}
-        return found
+                systems[backend.family.value] |= {title: [chosen, more] for title, more in VARIANTS}
+        return systems
 
 
 @dataclass(frozen=True, slots=True)
 class Packed:
-    """Plans that were read elsewhere."""
+    """Plans that were parsed in advance, for an exported page."""
 
     plans: Mapping[str, Plan]
     questions: Mapping[str, str]
@@ -85,21 +87,21 @@ class Packed:
 
     @classmethod
     def read(cls, raw: bytes) -> "Packed":
-        """Return what ``bytes`` has made. It comes with the page, from the same folder."""
-        found = pickle.loads(raw)
-        assert isinstance(found, cls), "it was packed by the same version"
-        return found
+        """Invert ``__bytes__``. The data is trusted: it is served from the page's own folder."""
+        packed = pickle.loads(raw)
+        assert isinstance(packed, cls), "it was packed by the same version"
+        return packed
 
     def __bytes__(self) -> bytes:
         return pickle.dumps(self)
 
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
-        """Return a plan with settings that are a number, a word, true or false."""
+        """Return a plan with overrides applied; each value is a number, a word, true or false."""
         if name not in self.plans:
             raise ConfigError([f'there is no scenario "{name}" on this page'])
         plan = self.plans[name]
-        for each in settings:
-            plan = self._changed(plan, each)
+        for override in settings:
+            plan = self._changed(plan, override)
         problems = [
             problem
             for choice in plan.backends.values()
@@ -137,9 +139,9 @@ def _like(before: Any, text: str) -> Any:
 
 
 def pack(library: Library, lesson: Plan | None = None, called: str = "") -> Packed:
-    """Return all that can be played, for a page that has no scenario files.
+    """Pack every scenario that can be simulated, for a page that has no scenario files.
 
-    ``lesson`` takes the place of the scenario that it is ``called`` after.
+    ``lesson`` replaces the plan of the scenario named ``called``.
     """
     plans, choices = {"": library.plan("", ())}, {}
     for name in library.questions:
@@ -152,5 +154,5 @@ def pack(library: Library, lesson: Plan | None = None, called: str = "") -> Pack
         for chosen, *_ in systems[family.value].values():
             plan = library.plan("", [chosen])
             choices[chosen.removeprefix("cluster.")] = plan.backends[family]
-    asked = {name: words for name, words in library.questions.items() if name in plans}
-    return Packed(plans, asked, systems, choices)
+    questions = {name: question for name, question in library.questions.items() if name in plans}
+    return Packed(plans, questions, systems, choices)

@@ -1,16 +1,16 @@
-"""What is lost, and who reads the past: told as soon as it is certain.
+"""Detects lost writes and stale reads during a run, as soon as they are certain.
 
-An acknowledged write is **lost** once nobody has it, nor anything that may have replaced it, and
-whoever asks for the key is answered all the same. With one leader its latest replica counts, since
-no other will ever be asked; otherwise all do, dead ones and stand-ins too. A delete is lost if a
-read returns what it had deleted.
+An acknowledged write is **lost** once no replica has it or a write that may have replaced it, and a
+request for the key is nevertheless answered. With a single leader only the latest leader counts,
+since no other replica will be asked; otherwise all count, including crashed and fallback nodes. A
+delete is lost if a read returns the value that it deleted.
 
-What may have replaced a write is judged as in ``analysis.checks.durability`` and ``conflicts``: a
-write that had read it, directly or through others. Where puts replace what they find, also one that
-did not end before it began.
+The rule for replacement is that of ``analysis.checks.durability`` and ``conflicts``: a write may be
+replaced by one that had read it, directly or transitively. Where puts overwrite, it may also be
+replaced by one that did not end before it began.
 
-A **read of the past** misses a write that was acknowledged before it began, and that is newer than
-all it returned (``analysis.staleness``).
+A **stale read** misses a write that was acknowledged before the read began, and that is newer than
+every version it returned (``analysis.staleness``).
 """
 
 from collections import deque
@@ -21,7 +21,7 @@ from replication.history import NodeEvent, Operation, OperationKind, Outcome
 from replication.promises import Promises
 from replication.protocol import NodeId
 
-OPEN_MAX = 300  # writes of a key that may still get lost; older ones are taken for safe
+OPEN_MAX = 300  # writes per key that are watched for loss; older ones are assumed safe
 
 
 @dataclass(slots=True)
@@ -29,11 +29,11 @@ class _Key:
     writes: dict[str, Operation] = field(default_factory=dict)  # that have ended, by id
     seen_ns: dict[str, int] = field(default_factory=dict)  # by write: the end of its first read
     open: dict[str, Operation] = field(default_factory=dict)  # acknowledged, and may get lost
-    # Acknowledged too: a slow read may have missed one that all have replaced by its end.
+    # Recent acknowledged writes: a slow read may miss one that is replaced before the read ends.
     latest: deque[Operation] = field(default_factory=lambda: deque(maxlen=OPEN_MAX))
-    missing: dict[str, int] = field(default_factory=dict)  # of them: since when nobody has it
+    missing: dict[str, int] = field(default_factory=dict)  # open write: when it went missing
     held: dict[NodeId, tuple[str, ...]] = field(default_factory=dict)  # ids of versions
-    answered: list[Operation] = field(default_factory=list)  # since the last judgement
+    answered: list[Operation] = field(default_factory=list)  # successful since the last check
     changed: bool = True
 
     def effective_end_ns(self, write_id: str) -> int | None:
@@ -44,19 +44,19 @@ class _Key:
         return write.complete_ns if seen_ns is None else min(seen_ns, write.complete_ns)
 
     def deletes(self) -> Iterator[Operation]:
-        """Yield those that may have taken effect."""
-        for each in self.writes.values():
-            if each.kind is OperationKind.DELETE and each.outcome is not Outcome.FAIL:
-                yield each
+        """Yield the deletes that may have taken effect."""
+        for write in self.writes.values():
+            if write.kind is OperationKind.DELETE and write.outcome is not Outcome.FAIL:
+                yield write
 
 
 class Losses:
-    """Judges one cluster while it runs."""
+    """Checks one cluster while it runs."""
 
     def __init__(self, promises: Promises, *, updates: bool) -> None:
-        """``updates``: whoever writes has read before, and builds on that."""
+        """``updates`` is True if the workload is read-modify-write."""
         self._one_leader = promises.has_leader
-        # Then only a write that had read another one replaces it.
+        # If set, a write is replaced only by one that had read it.
         self._by_reading = promises.keeps_siblings or (updates and not promises.one_order)
         self._by_timestamp = not (promises.one_order or promises.keeps_siblings)
         self._outranked: set[str] = set()  # writes that a node dropped for a higher timestamp
@@ -72,7 +72,7 @@ class Losses:
                 key.changed = True
 
     def holds(self, node: NodeId, contents: Mapping[str, tuple[str, ...]]) -> None:
-        """Note all that a replica has: the ids of versions, by key."""
+        """Record a replica's complete contents: version ids by key."""
         for name in contents.keys() - self._keys.keys():
             self._keys[name] = _Key()
         for name, key in self._keys.items():
@@ -81,7 +81,7 @@ class Losses:
                 key.changed = True
 
     def ended(self, operation: Operation) -> Operation | None:
-        """Take note of an operation; of a read of the past return the last write that it missed."""
+        """Record an operation; for a stale read, return the latest write that it missed."""
         key = self._keys.setdefault(operation.key, _Key())
         if operation.outcome is Outcome.OK:
             key.answered.append(operation)
@@ -96,27 +96,27 @@ class Losses:
             return None
         for version in operation.seen:
             key.seen_ns.setdefault(version.write_id, operation.complete_ns)
-        # What is empty may have been deleted.
-        seen = [each.write_id for each in operation.seen] or [
-            each.write_id or "" for each in key.deletes()
+        # An empty result may be the effect of a delete.
+        seen = [version.write_id for version in operation.seen] or [
+            delete.write_id or "" for delete in key.deletes()
         ]
-        ends = [key.effective_end_ns(each) or operation.complete_ns for each in seen]
+        ends = [key.effective_end_ns(write_id) or operation.complete_ns for write_id in seen]
         seen_ns = max(ends, default=-1)
         # If a key is empty everywhere, its delete may just not have ended yet.
         writes = key.latest if operation.seen else key.open.values()
         missed = [
-            each
-            for each in writes
-            if each.invoke_ns > seen_ns
-            and (each.complete_ns or 0) < operation.invoke_ns
-            and each.write_id not in self._lost
+            write
+            for write in writes
+            if write.invoke_ns > seen_ns
+            and (write.complete_ns or 0) < operation.invoke_ns
+            and write.write_id not in self._lost
         ]
-        return max(missed, key=lambda each: each.invoke_ns, default=None)
+        return max(missed, key=lambda write: write.invoke_ns, default=None)
 
     def dropped(self, event: NodeEvent) -> Iterator[Operation]:
         """Yield the writes that a node had acknowledged and drops from its log: they are lost."""
-        for each in event.fields.get("acknowledged", ()):
-            write_id, key = each["write_id"], self._keys.get(each["key"], _Key())
+        for entry in event.fields.get("acknowledged", ()):
+            write_id, key = entry["write_id"], self._keys.get(entry["key"], _Key())
             write = key.writes.get(write_id)
             if write is None or write_id in self._lost or write.outcome is not Outcome.OK:
                 continue
@@ -134,13 +134,13 @@ class Losses:
         if not self._by_timestamp:
             return False
         key = self._keys[write.key]
-        versions = {version for held in key.held.values() for version in held}
+        versions = {version for stored in key.held.values() for version in stored}
         ends = [key.effective_end_ns(version) for version in versions]
         has_rival = any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
         return has_rival or write.write_id in self._outranked
 
     def judge(self, now_ns: int) -> Iterator[tuple[int, Operation]]:
-        """Yield each write that turns out to be lost, with the time."""
+        """Yield the time and the write for each newly detected loss."""
         for key in self._keys.values():
             if key.changed or key.answered:
                 yield from self._judge(key, now_ns)
@@ -148,13 +148,13 @@ class Losses:
                 key.changed = False
 
     def _judge(self, key: _Key, now_ns: int) -> Iterator[tuple[int, Operation]]:
-        counting = [self._leader[1]] if self._one_leader else [*key.held]
-        if not key.open or counting == [""]:
+        deciding_nodes = [self._leader[1]] if self._one_leader else [*key.held]
+        if not key.open or deciding_nodes == [""]:
             return
-        versions = {each for node in counting for each in key.held.get(node, ())}
-        lives_on = self._built_upon(key, versions)
+        versions = {version for node in deciding_nodes for version in key.held.get(node, ())}
+        ancestors = self._built_upon(key, versions)
         for write_id, write in [*key.open.items()]:
-            if write_id in versions or lives_on is None or write_id in lives_on:
+            if write_id in versions or ancestors is None or write_id in ancestors:
                 key.missing.pop(write_id, None)
             elif not self._is_replaced(key, versions, write):
                 since_ns = key.missing.setdefault(write_id, now_ns)
@@ -165,46 +165,48 @@ class Losses:
                     yield proof.complete_ns or now_ns, write
         if len({*key.held.values()}) == 1:  # all agree, so nothing older can come back
             kept = versions | key.missing.keys()
-            key.open = {each: write for each, write in key.open.items() if each in kept}
+            key.open = {open_id: write for open_id, write in key.open.items() if open_id in kept}
         for write_id in [*key.open][:-OPEN_MAX]:
             del key.open[write_id]
 
     def _built_upon(self, key: _Key, versions: Iterable[str]) -> set[str] | None:
-        """Return the writes that live on in ``versions``; None while one has not ended yet."""
-        first_ns = min(each.invoke_ns for each in key.open.values())
-        found, waiting = set[str](), [*versions]
+        """Return the writes that ``versions`` are based on; None while one has not ended yet."""
+        first_ns = min(operation.invoke_ns for operation in key.open.values())
+        ancestors, waiting = set[str](), [*versions]
         while waiting:
             write = key.writes.get(waiting.pop())
             if write is None:
                 return None
             if write.complete_ns is not None and write.complete_ns < first_ns:
                 continue
-            waiting += [each for each in write.based_on if each not in found]
-            found.update(write.based_on)
-        return found
+            waiting += [write_id for write_id in write.based_on if write_id not in ancestors]
+            ancestors.update(write.based_on)
+        return ancestors
 
     def _is_replaced(self, key: _Key, versions: set[str], write: Operation) -> bool:
-        """Return whether something may be in the place of ``write`` that had not read it."""
+        """Return whether ``write`` may have been legitimately overwritten or deleted."""
         if not versions:
-            deletes = [each for each in key.deletes() if each is not write]
+            deletes = [delete for delete in key.deletes() if delete is not write]
             if self._by_reading:
-                return any(write.write_id in each.based_on for each in deletes)
-            versions = {each.write_id or "" for each in deletes}
+                return any(write.write_id in delete.based_on for delete in deletes)
+            versions = {delete.write_id or "" for delete in deletes}
         elif self._by_reading:
             return False
-        ends = [key.effective_end_ns(each) for each in versions]
+        ends = [key.effective_end_ns(write_id) for write_id in versions]
         return any(end_ns is None or end_ns >= write.invoke_ns for end_ns in ends)
 
     def _proof(self, key: _Key, write: Operation, since_ns: int) -> Operation | None:
         """Return an operation that was answered although ``write`` is gone."""
-        for each in key.answered:
-            if each.invoke_ns < since_ns or (self._one_leader and each.node != self._leader[1]):
+        for operation in key.answered:
+            if operation.invoke_ns < since_ns or (
+                self._one_leader and operation.node != self._leader[1]
+            ):
                 continue
-            if write.kind is not OperationKind.DELETE or self._is_back(key, write, each):
-                return each
+            if write.kind is not OperationKind.DELETE or self._is_back(key, write, operation):
+                return operation
         return None
 
     def _is_back(self, key: _Key, delete: Operation, read: Operation) -> bool:
-        """Return whether a read shows what had been deleted."""
-        ends = [key.effective_end_ns(each.write_id) for each in read.live]
+        """Return whether ``read`` returned a value that ``delete`` had deleted."""
+        ends = [key.effective_end_ns(version.write_id) for version in read.live]
         return any(end_ns is not None and end_ns < delete.invoke_ns for end_ns in ends)

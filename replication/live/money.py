@@ -1,4 +1,4 @@
-"""Accounts on the page: what is in each, and whether all of it is still there."""
+"""Bank accounts for the live page: their balances, and whether the total is preserved."""
 
 from collections.abc import Iterable, Iterator
 from dataclasses import dataclass, field
@@ -22,7 +22,7 @@ class Accounts(Transfers):
 
 @dataclass(slots=True)
 class Money:
-    """Knows what each write has left in its account, and what readers of all accounts found."""
+    """Tracks the balance that each write sets, and the totals seen by reads of all accounts."""
 
     balances: dict[str, str] = field(default_factory=dict)  # by write
     _reads: dict[str, list[Operation]] = field(default_factory=dict)  # of a client's transaction
@@ -31,7 +31,7 @@ class Money:
         """Note what a client asks to write, before any node holds it."""
         match body:
             case storage_pb2.TransactRequest():
-                values = [each.value for each in body.writes]
+                values = [write.value for write in body.writes]
             case storage_pb2.PutRequest() | storage_pb2.CompareAndSetRequest():
                 values = [body.value]
             case _:
@@ -41,17 +41,17 @@ class Money:
             self.balances[f"{first.client_id}:{sequence}"] = str(balance([value.decode()]))
 
     def sums(self, operations: Iterable[Operation]) -> Iterator[tuple[int, int]]:
-        """Yield when somebody had read all accounts, and how much there was."""
-        for each in operations:
-            if each.kind.is_write or each.outcome is not Outcome.OK:
+        """Yield the time and the total whenever a client has read all accounts."""
+        for operation in operations:
+            if operation.kind.is_write or operation.outcome is not Outcome.OK:
                 continue
-            reads = self._reads.setdefault(each.client, [])
-            if reads and reads[0].transaction != each.transaction:
+            reads = self._reads.setdefault(operation.client, [])
+            if reads and reads[0].transaction != operation.transaction:
                 reads.clear()
-            reads.append(each)
+            reads.append(operation)
             if len(reads) == len(ACCOUNTS):
-                found = [[seen.value or "" for seen in read.live] for read in reads]
-                yield max(read.complete_ns or 0 for read in reads), sum(map(balance, found))
+                values = [[seen.value or "" for seen in read.live] for read in reads]
+                yield max(read.complete_ns or 0 for read in reads), sum(map(balance, values))
 
 
 THERE = BALANCE * len(ACCOUNTS)

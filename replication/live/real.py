@@ -1,11 +1,11 @@
-"""The same show on clusters that are up: real processes, in real time.
+"""The live page for running clusters: real processes, in real time.
 
-There is no slow motion and no way back, and messages between nodes cannot be seen. The rest comes
-from the nodes: their events, what they hold, and whether their processes run. So it does not matter
-who struck them, this page or ``replication fault``.
+There is no slow motion or rewind, and messages between nodes are not visible. Everything else is
+observed on the nodes: their events, their contents, and whether their processes run. So faults
+appear whether this page or ``replication fault`` injected them.
 
-The load is the show's own. It reads and writes the keys that the page shows, ``cart`` and the next
-ones, and leaves them in the clusters: ``replication kv get cart`` finds them.
+The show generates its own load. It reads and writes the keys on the page (``cart`` and so on) and
+leaves them in the clusters, where ``replication kv get cart`` finds them.
 """
 
 import asyncio
@@ -44,13 +44,13 @@ from replication.system import Connection, NoAnswer
 from replication.tasks import even_if_one_fails
 from replication.v1 import storage_pb2
 
-LOOK_NS = 100_000_000  # between looks at the nodes
-MEASURE_NS = 1_000_000_000  # over which it is judged whether the machine is busy
-ANSWER_S = 0.5  # that a node has to say who it is or what it holds
-BEHIND_NS = 400_000_000  # the page is this far behind, so that facts come in order
+LOOK_NS = 100_000_000  # interval between polls of the nodes
+MEASURE_NS = 1_000_000_000  # window for measuring CPU contention
+ANSWER_S = 0.5  # timeout of status and contents requests
+BEHIND_NS = 400_000_000  # the page lags by this much, so that facts arrive in order
 OPERATIONS_PER_S = 40.0
-UPDATES = 0.2  # of them: more, and nobody could read the values
-FACTS_MAX = 50_000  # that wait for a page nobody looks at
+UPDATES = 0.2  # fraction of writes; with more, values would change too fast to read
+FACTS_MAX = 50_000  # buffered facts, above which those of requests are dropped
 
 _T = TypeVar("_T")
 
@@ -63,18 +63,18 @@ def choose(states: Sequence[Detached], names: Mapping[Family, str | None]) -> li
         Family.LEADERLESS: "no cluster without a leader is up; start one: replication up dynamo",
     }
     for family in Family:
-        name, there = names[family], [each for each in states if each.family is family]
-        found = [each for each in there if name in (None, each.name)]
-        known = ", ".join(each.name for each in there)
-        if not there:
+        name, running = names[family], [state for state in states if state.family is family]
+        matching = [state for state in running if name in (None, state.name)]
+        known = ", ".join(state.name for state in running)
+        if not running:
             problems.append(missing[family])
-        elif not found:
+        elif not matching:
             problems.append(f"--{family.value}: no {name!r} is up; there is {known}")
-        elif len(found) > 1:
+        elif len(matching) > 1:
             problems.append(f"several are up: {known}; say which, with --{family.value}")
-        chosen += found
-    if not problems and len({tuple(each.endpoints) for each in chosen}) > 1:
-        sizes = " and ".join(f"{each.name} has {len(each.endpoints)}" for each in chosen)
+        chosen += matching
+    if not problems and len({tuple(state.endpoints) for state in chosen}) > 1:
+        sizes = " and ".join(f"{state.name} has {len(state.endpoints)}" for state in chosen)
         problems.append(f"both clusters need the same number of nodes: {sizes}")
     if problems:
         raise ConfigError(problems)
@@ -92,13 +92,13 @@ def plan_for(states: Sequence[Detached]) -> Plan:
         plan,
         title="Real clusters",
         workload=replace(plan.workload, arrival=arrival, mix=mix),
-        backends={each.family: detached.read_spec(each.folder).backend for each in states},
+        backends={state.family: detached.read_spec(state.folder).backend for state in states},
     )
 
 
 @cache
 def background_loop() -> asyncio.AbstractEventLoop:
-    """Return the loop of all shows, which runs in a thread as long as this process does.
+    """Return the event loop shared by all shows; its thread runs until the process exits.
 
     It is never closed: gRPC still calls it after the last connection has ended.
     """
@@ -108,10 +108,10 @@ def background_loop() -> asyncio.AbstractEventLoop:
 
 
 class RealShow:
-    """What ``show.Show`` is for simulated clusters."""
+    """The counterpart of ``show.Show`` for real clusters."""
 
     def __init__(self, states: Sequence[Detached]) -> None:
-        """Begin with the load. ``close`` ends it, and leaves the clusters as they are."""
+        """Start the load. ``close`` ends it, and leaves the clusters running."""
         self.plan = plan_for(states)
         self.now_ns = 0
         self._loop = background_loop()
@@ -122,27 +122,27 @@ class RealShow:
 
     async def _begin(self, states: Sequence[Detached]) -> "list[RealSide]":
         self._clock = Timers()
-        run = secrets.token_hex(2)  # a cluster takes a write id once, also from an earlier show
+        run = secrets.token_hex(2)  # write ids must differ from those of earlier shows
         return [RealSide(state, self.plan, self._clock, run) for state in states]
 
     @property
     def problem(self) -> str:
-        """What went wrong since the last command, "" if nothing did."""
-        return "\n".join(each.problem for each in self._sides if each.problem)
+        """Errors since the last command, or ""."""
+        return "\n".join(side.problem for side in self._sides if side.problem)
 
     def run_until(self, when_ns: int) -> None:
-        """Take note of the time: it passes by itself, whatever the page wants."""
+        """Advance to the real time, less ``BEHIND_NS``; ``when_ns`` is ignored."""
         self.now_ns = max(self.now_ns, self._clock.now_ns() - BEHIND_NS)
 
     def facts(self) -> dict[str, list[Fact]]:
-        """Return what has happened since this was asked last, by side."""
+        """Return the facts since the last call, by side."""
         return self._wait_for(self._collect())
 
     async def _collect(self) -> dict[str, list[Fact]]:
         return {side.state.family.value: side.facts(self.now_ns) for side in self._sides}
 
     def do(self, command: Command) -> None:
-        """Begin to do something to both clusters; raise Refused if it makes no sense."""
+        """Start a command on both clusters; raise Refused if it is invalid."""
         nodes = set(self.plan.nodes)
         match command:
             case ["kill" | "pause" | "start", str(node)] if node in nodes:
@@ -176,16 +176,16 @@ class RealSide:
         self._run = run
         choice = plan.backends[state.family]
         self._promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
-        # Ranges of keys have leaders of their own, whose changes are no events.
+        # Key ranges have separate leaders, whose changes produce no events.
         self._spread = state.family is Family.LEADER and not self._promises.has_leader
         self._facts = Facts(Losses(self._promises, updates=True))
         self._given_ns = 0
         self._driver = Driver(self)
         self._control = Control(state.endpoints, state.secret)
         self._pipelines = Pipelines(state.endpoints)
-        self._read = dict.fromkeys(state.endpoints, 0)  # bytes of the events of each node
-        self._cut_off: dict[NodeId, set[NodeId]] = {}  # from whom, by their own words
-        # Numbers of those in force, by the node that is off or the nodes that are cut off.
+        self._read = dict.fromkeys(state.endpoints, 0)  # offset in each node's event file
+        self._cut_off: dict[NodeId, set[NodeId]] = {}  # unreachable peers, as each node reports
+        # Numbers of the active faults, by the down or paused node, or by the isolated nodes.
         self._faults: dict[NodeId | tuple[NodeId, ...], int] = {}
         self._count = 0
         self._machine, self._measured_ns = self._measure(), clock.now_ns()
@@ -195,10 +195,10 @@ class RealSide:
         self._go(self._load())
 
     def facts(self, until_ns: int) -> list[Fact]:
-        """Return what was not told yet and happened until then. What was heard late counts then."""
-        told = self._facts.told
-        self._facts.told = [fact for fact in told if fact["t"] > until_ns]
-        due = [fact for fact in told if fact["t"] <= until_ns]
+        """Return new facts up to ``until_ns``. Late ones are dated to the previous call's limit."""
+        pending = self._facts.told
+        self._facts.told = [fact for fact in pending if fact["t"] > until_ns]
+        due = [fact for fact in pending if fact["t"] <= until_ns]
         for fact in due:
             fact["t"] = max(fact["t"], self._given_ns)
         self._given_ns = until_ns
@@ -215,7 +215,7 @@ class RealSide:
             self.problem = str(error) or repr(error)
 
     async def close(self) -> None:
-        """End the load and let go of the nodes."""
+        """End the load and close the connections to the nodes."""
         for task in self._tasks:
             task.cancel()
         await asyncio.gather(*self._tasks, return_exceptions=True)
@@ -245,18 +245,18 @@ class RealSide:
 
     def _operations(self, client: str) -> Iterator[PlannedOperation]:
         """Yield operations with the names that the page uses, so that others find them."""
-        for each in self._plan.operations(client, self.state.family):
-            named = replace(each, client=f"{self._run}-{client}", key=thing(each.key))
-            if each.value is not None:
-                named = replace(named, value=colour(f"{client}:{each.sequence}"))
+        for operation in self._plan.operations(client, self.state.family):
+            named = replace(operation, client=f"{self._run}-{client}", key=thing(operation.key))
+            if operation.value is not None:
+                named = replace(named, value=colour(f"{client}:{operation.sequence}"))
             yield named
 
     def connect(self, client: str, sink: Sink) -> Connection:
-        """Return the way of a client to all nodes, which tells of every question."""
+        """Return a client's connection to all nodes, which emits a fact for every request."""
         return _Asking(self, client, sink)
 
     def submit(self, client: str, attempt: Attempt, sink: Sink) -> bool:
-        """Send a client's question, and tell of it."""
+        """Send a client's request, and emit a fact for it."""
         kind = "read" if isinstance(attempt.request, storage_pb2.GetRequest) else "write"
         key = keys_of(attempt.request)[0]
         self._facts.tell(
@@ -277,7 +277,7 @@ class RealSide:
             await self._look_at_machine()
 
     async def _look_at_machine(self) -> None:
-        """Rest until the next look. Tell if processes have lacked a core: then clients wait too."""
+        """Wait until the next poll. Report CPU contention, since it delays clients too."""
         await self._machine.watch(time.monotonic_ns() + LOOK_NS)
         if self.clock.now_ns() - self._measured_ns < MEASURE_NS:
             return
@@ -301,9 +301,9 @@ class RealSide:
         self._look_at_cut()
         running = []
         for node in self.state.endpoints:
-            how = self._off(node)
-            await self._look_at_process(node, how)
-            if how is None:
+            condition = self._off(node)
+            await self._look_at_process(node, condition)
+            if condition is None:
                 running.append(node)
         await asyncio.gather(*map(self._ask, running))
 
@@ -317,26 +317,26 @@ class RealSide:
             await self._control.forget(node)  # a new connection finds it again at once
 
     async def _ask(self, node: NodeId) -> None:
-        """Ask a node what it holds, and who it is unless its events say so."""
+        """Query a node's contents, and its role unless its events provide that."""
         with suppress(NoAnswer):
             if self._spread or self._facts.role(node) in ("", *OFF):
-                (found,) = (await self._control.statuses([node], ANSWER_S)).values() or (None,)
-                if found is None:
+                (response,) = (await self._control.statuses([node], ANSWER_S)).values() or (None,)
+                if response is None:
                     return
-                self._facts.status(self.clock.now_ns(), node, found.status)
+                self._facts.status(self.clock.now_ns(), node, response.status)
             contents = await self._control.contents(node, ANSWER_S)
-            shown = (held for held in contents if held.key in KEYS)
+            shown = (entry for entry in contents if entry.key in KEYS)
             self._facts.contents(self.clock.now_ns(), node, shown)
 
     def _off(self, node: NodeId) -> str | None:
-        """Return how a node is off, by its process."""
+        """Return "down" or "paused" from the state of a node's process; None if it is running."""
         pid = detached.process_of(self.state, node)
         if pid is None:
             return "down"
         return "paused" if process_state(pid) == "T" else None
 
     def _events(self, node: NodeId) -> Iterator[NodeEvent]:
-        """Yield what a node has written down since the last look; at first, all of it."""
+        """Yield the events that a node has logged since the last poll; at first, all of them."""
         with open(self.state.folder / node / EVENTS_FILE, "rb") as stream:
             stream.seek(self._read[node])
             lines = stream.read()
@@ -348,17 +348,19 @@ class RealSide:
         for event in events:
             if event.name in ("node_started", "link_faults_changed"):
                 faults = event.fields.get("faults", ())
-                self._cut_off[node] = {each["peer"] for each in faults if each["loss"] == 1}
+                self._cut_off[node] = {fault["peer"] for fault in faults if fault["loss"] == 1}
 
     def _look_at_cut(self) -> None:
-        """Tell of a cut as long as a node knows of it."""
-        cut_off = next((each for each in self._cut_off.values() if each), set())
-        away = tuple(sorted(cut_off))
-        for what in [each for each in self._faults if isinstance(each, tuple) and each != away]:
-            self._healed(what)
-        if away and away not in self._faults:
-            sides = [[node for node in self._plan.nodes if node not in cut_off], list(away)]
-            self._fault(away, "partition", [], sides)
+        """Report a network partition for as long as any node reports it."""
+        cut_off = next((peers for peers in self._cut_off.values() if peers), set())
+        isolated = tuple(sorted(cut_off))
+        for ended in [
+            target for target in self._faults if isinstance(target, tuple) and target != isolated
+        ]:
+            self._healed(ended)
+        if isolated and isolated not in self._faults:
+            sides = [[node for node in self._plan.nodes if node not in cut_off], list(isolated)]
+            self._fault(isolated, "partition", [], sides)
 
     def _fault(
         self,
@@ -376,15 +378,15 @@ class RealSide:
         if number is not None:
             self._facts.tell("healed", self.clock.now_ns(), number=number)
 
-    # By hand.
+    # User commands.
 
     def begin(self, command: Command) -> None:
-        """Do a command after those before it."""
+        """Queue a command behind the earlier ones."""
         self.problem = ""
         self._go(self._strike(*command))
 
     async def _strike(self, kind: str, what: Any = None) -> None:
-        """Strike the cluster, or heal it. What has happened to it already is left alone."""
+        """Inject or heal a fault. Nodes that are already in the requested state are skipped."""
         async with self._striking:
             await self._do(kind, what)
             for node in self._plan.nodes:
@@ -410,7 +412,7 @@ class RealSide:
 
 
 class _Asking:
-    """One client's way to the nodes (``replication.system.Connection``)."""
+    """One client's connection to the nodes (``replication.system.Connection``)."""
 
     def __init__(self, side: RealSide, client: str, sink: Sink) -> None:
         self._side = side

@@ -1,7 +1,7 @@
-"""The page and its engines on this machine, for whoever has its address.
+"""Local HTTP server for the live page and its engines.
 
-Every account of a machine reaches its loopback addresses. So the address of the page has a key, and
-nothing is done without it.
+Every user account on a machine can reach its loopback addresses. So the page's URL contains a
+secret key, and no engine request is served without it.
 """
 
 import json
@@ -33,17 +33,17 @@ TYPES: Final = {
 }
 LOOPBACK: Final = ("127.0.0.1", "localhost", "[::1]")
 QUESTION_BYTES_MAX: Final = 1 << 20
-ESTABLISHED: Final = "01"  # as /proc/net/tcp has it
+ESTABLISHED: Final = "01"  # connection state in /proc/net/tcp
 NO_KEY: Final = b"This page needs the key in the address that `replication live` printed."
-SHOWS_MAX: Final = 4  # pages that are open at once; the one that was quiet for longest goes
+SHOWS_MAX: Final = 4  # pages open at once; the least recently used one is evicted
 
 
 def query(scenario: str, seed: int | None, overrides: Sequence[str]) -> str:
-    """Return what to put behind the address of the page to begin with this."""
+    """Return the URL fragment that opens the page with this scenario, seed and overrides."""
     wanted = [
         ("scenario", scenario),
         ("seed", "" if seed is None else str(seed)),
-        *(("set", each) for each in overrides),
+        *(("set", override) for override in overrides),
     ]
     chosen = urlencode([(name, value) for name, value in wanted if value])
     return f"#{chosen}" if chosen else ""
@@ -64,7 +64,7 @@ def is_own_account(one: tuple[str, int], other: tuple[str, int]) -> bool:
 
 
 class Server(ThreadingHTTPServer):
-    """Answers the pages of one person."""
+    """Serves the pages of one user."""
 
     daemon_threads = True
 
@@ -74,27 +74,27 @@ class Server(ThreadingHTTPServer):
         real: Callable[[], Stage] | None = None,
         failure: "Failure | None" = None,
     ) -> None:
-        """``real`` begins a show of real clusters, of which there is one at a time."""
+        """``real`` starts a show of real clusters; only one such show runs at a time."""
         super().__init__(("127.0.0.1", port), Handler)
         self.key: Final = secrets.token_urlsafe()
         self._real, self._failure = real, failure
         self._shows_max = SHOWS_MAX if real is None else 1
         self._engines: OrderedDict[str, Engine] = OrderedDict()
-        # A simulation makes its own loop the running one of its thread: one at a time is enough.
+        # A simulation installs its own event loop in its thread, so run one at a time.
         self._busy = Lock()
 
     @property
     def origin(self) -> str:
-        """Where the page is, without the key: what a program's arguments may show to everybody."""
+        """The page's URL without the key, safe for a command line that other users can see."""
         return f"http://127.0.0.1:{self.server_port}/"
 
     @property
     def address(self) -> str:
-        """Where the page is, with the key."""
+        """The page's URL with the key."""
         return f"{self.origin}?{urlencode({'key': self.key})}"
 
     def answer(self, page: str, question: Any) -> dict[str, Any]:
-        """Let the show of a page go on, or begin one."""
+        """Pass a request to the engine of ``page``, creating one for an "open" request."""
         with self._busy:
             if page not in self._engines:
                 if not isinstance(question, dict) or "open" not in question:
@@ -115,19 +115,19 @@ class Server(ThreadingHTTPServer):
 
 
 class Handler(BaseHTTPRequestHandler):
-    """One request. Any page of the web may send some to a local port, so strangers are refused."""
+    """Handles one request. Any website can reach a local port, so other origins are refused."""
 
     server: Server
     protocol_version = "HTTP/1.1"
 
     def do_GET(self) -> None:
-        """Hand out a file of the page."""
-        asked = urlsplit(self.path)
-        name = asked.path.removeprefix("/") or "index.html"
+        """Serve a static file of the page."""
+        url = urlsplit(self.path)
+        name = url.path.removeprefix("/") or "index.html"
         kind = TYPES.get(name.rpartition(".")[2])
         if not self._is_ours():
             return
-        if name == "index.html" and not self._has_key(*parse_qs(asked.query).get("key", ())):
+        if name == "index.html" and not self._has_key(*parse_qs(url.query).get("key", ())):
             self._hand_key()
             return
         if "/" in name or kind is None or not (PAGE / name).is_file():
@@ -136,7 +136,7 @@ class Handler(BaseHTTPRequestHandler):
         self._send(HTTPStatus.OK, kind, (PAGE / name).read_bytes())
 
     def do_POST(self) -> None:
-        """Answer a question of a page."""
+        """Answer an engine request."""
         if not self._is_ours():
             return
         size = int(self.headers.get("Content-Length") or 0)
@@ -144,7 +144,7 @@ class Handler(BaseHTTPRequestHandler):
             self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"Questions go to /engine.")
             return
         if not self._has_key(self.headers.get("X-Key", "")):
-            self.close_connection = True  # what it has sent is not read
+            self.close_connection = True  # the request body is left unread
             self._send(HTTPStatus.FORBIDDEN, TYPES["html"], NO_KEY)
             return
         try:
@@ -180,7 +180,7 @@ class Handler(BaseHTTPRequestHandler):
         self.send_response(status)
         for name, value in headers.items():
             self.send_header(name, value)
-        self.send_header("X-Frame-Options", "DENY")  # or another page could lend it its clicks
+        self.send_header("X-Frame-Options", "DENY")  # prevents clickjacking
         self.send_header("Content-Type", kind)
         self.send_header("Content-Length", str(len(body)))
         self.send_header("Cache-Control", "no-store")
@@ -188,4 +188,4 @@ class Handler(BaseHTTPRequestHandler):
         self.wfile.write(body)
 
     def log_message(self, format: str, *args: Any) -> None:
-        """Say nothing: the terminal is for the address."""
+        """Suppress request logging, so that the URL stays visible in the terminal."""

@@ -1,4 +1,4 @@
-"""Both clusters of a plan in step, and what a page may ask of them."""
+"""Simulates both clusters of a plan in lockstep, and executes the page's commands."""
 
 from collections.abc import Sequence
 from dataclasses import replace
@@ -32,25 +32,25 @@ from replication.plan.workload import (
 from replication.protocol import MILLISECOND_NS, Family
 
 Command: TypeAlias = Sequence[Any]  # ["kill", "n3"], ["cut", [["n1", "n2"], ["n3", "n4", "n5"]]]
-Moment: TypeAlias = tuple[int, Command]  # in virtual ns, and what was done then
+Moment: TypeAlias = tuple[int, Command]  # a virtual time in ns, and the command given then
 
 SLICE_NS = 10 * MILLISECOND_NS  # the leader side is this much ahead when its faults are resolved
-HOURS_NS = 10 * 3600 * 1_000_000_000  # of load: nobody looks on for longer
+HOURS_NS = 10 * 3600 * 1_000_000_000  # duration of the load: longer than any viewing session
 OPERATIONS_PER_S = 8.0
-LATE_NS = 500 * MILLISECOND_NS  # of a message that is delayed by hand
+LATE_NS = 500 * MILLISECOND_NS  # added to a message that the user delays
 CLOCK_OFFSET_NS = -2_000_000_000
-LOG = "log"  # what nodes show in such a lesson
+LOG = "log"  # the view that marks a lesson about logs
 OFF = (FaultKind.KILL, FaultKind.STOP, FaultKind.PAUSE, FaultKind.WIPE)
 CLIENT_DELAY = Exponential(6 * MILLISECOND_NS, 2 * MILLISECOND_NS)
 NODE_DELAY = Exponential(12 * MILLISECOND_NS, 4 * MILLISECOND_NS)
 
 
 class Refused(ValueError):
-    """A command that makes no sense, or not now."""
+    """A command that is invalid, or not possible in the current state."""
 
 
 class Show:
-    """Plays a plan and whatever is done to it by hand. Times count from the start of the load."""
+    """Simulates a plan and the user's commands. Times count from the start of the load."""
 
     def __init__(
         self,
@@ -65,12 +65,12 @@ class Show:
         self.log: list[Moment] = []
         self.sides: dict[Family, Side] = {}
         for family in families:
-            own = _about_logs(plan) if family is Family.LEADER else plan
-            earlier = next((each.resolved for each in self.sides.values()), {})
-            self.sides[family] = Side(own, family, earlier, eyes)
+            side_plan = _about_logs(plan) if family is Family.LEADER else plan
+            earlier = next((side.resolved for side in self.sides.values()), {})
+            self.sides[family] = Side(side_plan, family, earlier, eyes)
         self._now_ns = 0
         self._number = len(plan.faults)
-        self._by_hand: dict[int, PlannedFault] = {}  # faults in force that nobody planned
+        self._by_hand: dict[int, PlannedFault] = {}  # active faults that the user injected
         for side in self.sides.values():
             side.begin()
         for at_ns, command in log:
@@ -80,21 +80,21 @@ class Show:
 
     @property
     def problem(self) -> str:
-        """What ended one of the sides before its time, "" if nothing did."""
-        return next((each.problem for each in self.sides.values() if each.problem), "")
+        """The error that ended one of the sides early, or ""."""
+        return next((side.problem for side in self.sides.values() if side.problem), "")
 
     @property
     def now_ns(self) -> int:
-        """The moment that both sides have come to."""
+        """The time that both sides have reached."""
         return self._now_ns
 
     def run_until(self, when_ns: int) -> None:
-        """Let time pass, in whole slices: however it is asked for, the same happens."""
+        """Advance in whole slices, so that results do not depend on the requested intervals."""
         while self._now_ns < when_ns:
             self._play(self._now_ns + self.slice_ns())
 
     def slice_ns(self) -> int:
-        """Return how long the sides are left alone now."""
+        """Return the length of the next time slice."""
         return SLICE_NS
 
     def _play(self, until_ns: int) -> None:
@@ -103,18 +103,18 @@ class Show:
         self._now_ns = until_ns
 
     def facts(self) -> dict[str, list[Fact]]:
-        """Return what has happened since this was asked last, by side."""
+        """Return the facts since the last call, by side."""
         return {family.value: side.facts() for family, side in self.sides.items()}
 
     def close(self) -> None:
-        """End it."""
+        """End both simulations."""
         for side in self.sides.values():
             side.close()
 
-    # By hand.
+    # User commands.
 
     def do(self, command: Command) -> None:
-        """Do something to both clusters now; raise Refused when it makes no sense."""
+        """Execute a user command now; raise Refused if it is invalid."""
         match command:
             case ["kill" | "pause" as kind, str(node)]:
                 if self._off(node):
@@ -146,16 +146,16 @@ class Show:
         return self._in_force(*OFF, node=node)
 
     def _in_force(self, *kinds: FaultKind, node: str = ALL) -> list[int]:
-        """Return the numbers of the faults in force, planned ones too."""
+        """Return the numbers of the active faults of these kinds, including planned ones."""
         first = next(iter(self.sides.values()))
-        planned = {each.planned.number: each for each in first.in_force()}
-        hit = {number: each.nodes for number, each in planned.items()}
-        found = {number: each.planned for number, each in planned.items()} | self._by_hand
+        planned = {resolved.planned.number: resolved for resolved in first.in_force()}
+        affected = {number: resolved.nodes for number, resolved in planned.items()}
+        active = {number: resolved.planned for number, resolved in planned.items()} | self._by_hand
         return [
             number
-            for number, fault in found.items()
+            for number, fault in active.items()
             if fault.kind in kinds
-            and (node == ALL or node in hit.get(number, ()) or node in fault.targets.values())
+            and (node == ALL or node in affected.get(number, ()) or node in fault.targets.values())
         ]
 
     def _strike(self, kind: FaultKind, target: str, **what: Any) -> None:
@@ -181,9 +181,10 @@ class Show:
 
 
 def _about_logs(plan: Plan) -> Plan:
-    """Return the plan for the side with logs: in a lesson about them nobody reads before a write.
+    """Return the leader side's plan: in a lesson about logs, clients write without reading.
 
-    A read needs a leader with a majority: no entry would get into the log of one without.
+    A read needs a leader with a majority, so with read-modify-write no entry would reach the log of
+    a minority leader.
     """
     if LOG not in {show for *_, show in plan.moments}:
         return plan
@@ -192,7 +193,7 @@ def _about_logs(plan: Plan) -> Plan:
 
 
 def staged(plan: Plan) -> Plan:
-    """Return the plan as it can be watched: a few clients, and messages slow enough to be seen.
+    """Adapt a plan for viewing: a few clients, and messages slow enough to be seen.
 
     Operations that a scenario lists one by one stay as they are.
     """
@@ -204,7 +205,7 @@ def staged(plan: Plan) -> Plan:
     clients = tuple(
         PlannedClient(f"c{number}", node, Route.FOLLOW) for number, node in enumerate(plan.nodes, 1)
     )
-    # Whoever writes has read before, so nothing is in conflict until something fails. The first
+    # Every write is a read-modify-write, so there are no conflicts until something fails. The first
     # client and the last share a key.
     workload = DrawnWorkload(
         mix=((OperationKind.PUT, 1.0),),

@@ -1,4 +1,4 @@
-"""One cluster of a plan, played slice by slice in virtual time."""
+"""Simulates one cluster of a plan, one slice of virtual time after another."""
 
 import asyncio
 import gc
@@ -26,11 +26,11 @@ from replication.simulation.watching import Result
 from replication.v1 import control_pb2, storage_pb2
 
 START_STEP_NS = 1_000_000
-ENTRIES = 16  # of a log that are told; a page shows the last ones that any node has
+ENTRIES = 16  # log entries reported per node; a page shows the last ones that any node has
 
 
 class Eyes(Protocol):
-    """Sees what is inside of replicas and messages."""
+    """Inspects the fields of replicas and messages."""
 
     def fields(self, core: Core) -> list[tuple[str, str]]: ...
 
@@ -38,7 +38,7 @@ class Eyes(Protocol):
 
 
 class Side:
-    """A cluster with its clients. Sees every message, and looks at the nodes after each slice."""
+    """A cluster and its clients. Observes every message, and polls the nodes after each slice."""
 
     def __init__(
         self,
@@ -49,12 +49,12 @@ class Side:
     ) -> None:
         """``earlier`` grows while the other side, which is a slice ahead, resolves its faults.
 
-        With ``eyes`` the run goes on after the load, to where everything is read back.
+        With ``eyes`` the run continues after the load, through the final reads.
         """
         self._eyes = eyes
         self._count = 0  # of frames between nodes
-        self._fates: dict[int, int] = {}  # by frame: how late it is to come; 0: never
-        # The same, by the identity of the list that travels: others may get the same messages.
+        self._fates: dict[int, int] = {}  # extra delay by frame number; 0: drop the frame
+        # The same, by ``id()`` of the frame's message list, since frames may share messages.
         self._held_up: dict[int, int] = {}
         self.world = make_world(plan, family, traffic=self)
         self.world.carry = self._carry
@@ -64,7 +64,7 @@ class Side:
         updates = getattr(plan.workload, "update", None) is not None
         self._money = Money() if isinstance(plan.workload, Accounts) else None
         self._facts = Facts(Losses(self._execution.history.promises, updates=updates), self._money)
-        self._struck: dict[int, Any] = {}  # faults by hand, with their injection
+        self._struck: dict[int, Any] = {}  # injection tasks of the user's faults, by number
         self._spread = family is Family.LEADER and not self._execution.history.promises.has_leader
         self._turns: dict[NodeId, int] = {}
         self._faults: dict[int, int | None] = {}
@@ -75,21 +75,21 @@ class Side:
 
     @property
     def resolved(self) -> Mapping[int, ResolvedFault]:
-        """Whom the faults have struck so far, by number."""
+        """The faults injected so far, with their resolved targets, by number."""
         return self._execution.resolved
 
     @property
     def problem(self) -> str:
-        """What ended the run before its time, "" if nothing did."""
+        """The error that ended the run early, or ""."""
         return next(iter(self._execution.history.problems), "")
 
     def facts(self) -> list[Fact]:
-        """Return what has happened since this was asked last."""
-        told, self._facts.told = self._facts.told, []
-        return told
+        """Return the facts since the last call."""
+        facts, self._facts.told = self._facts.told, []
+        return facts
 
     def in_force(self) -> Sequence[ResolvedFault]:
-        """Return the faults that hold right now."""
+        """Return the active faults."""
         return self._execution.nemesis.in_force()
 
     def begin(self) -> None:
@@ -103,9 +103,9 @@ class Side:
         self.play(0)
 
     def play(self, until_ns: int) -> None:
-        """Let the cluster live until then, and look at what has become of it."""
+        """Simulate up to ``until_ns``, then poll the cluster's state."""
         self._live_until(self._facts.zero_ns + until_ns)
-        # The load driver has a real run in mind and keeps the collector off: this one may last.
+        # The load driver disables the garbage collector, but this run may last for hours.
         gc.enable()
         self._look()
 
@@ -126,7 +126,7 @@ class Side:
                     self.cluster.fail(error)
 
     def strike(self, fault: PlannedFault) -> None:
-        """Have a fault that nobody planned."""
+        """Inject an unplanned fault."""
         with self._loop.running():
             task = self._loop.create_task(self._execution.nemesis.inject(fault))
             self._struck[fault.number] = task
@@ -147,17 +147,17 @@ class Side:
     def sent(
         self, sender: NodeId, receiver: NodeId, messages: Sequence[Message], at_ns: int | None
     ) -> None:
-        """Tell of a frame between two nodes."""
+        """Emit a fact for a frame between two nodes."""
         self._count += 1
-        fate = self._fates.get(self._count)
-        if fate is not None and at_ns is not None:
-            self._held_up[id(messages)] = fate
-            at_ns = at_ns + fate if fate else None
+        delay_ns = self._fates.get(self._count)
+        if delay_ns is not None and at_ns is not None:
+            self._held_up[id(messages)] = delay_ns
+            at_ns = at_ns + delay_ns if delay_ns else None
         names, size = zip(*map(content, messages), strict=True)
-        more: dict[str, str] = {}
+        details: dict[str, str] = {}
         if self._eyes is not None:
-            called, text = self._eyes.message(self.world.nodes[sender].core, messages[0])
-            more = {"called": called, "text": text} if called else {}
+            type_name, text = self._eyes.message(self.world.nodes[sender].core, messages[0])
+            details = {"called": type_name, "text": text} if type_name else {}
         self._facts.tell(
             "sent",
             self.world.now_ns,
@@ -167,15 +167,15 @@ class Side:
             what=max(names, key=names.count),
             carries=any(size),
             number=self._count,
-            **more,
+            **details,
         )
 
     def redirect(self, number: int, late_ns: int) -> None:
-        """Let a frame that is still to be sent come late, or never (0)."""
+        """Delay a frame that has not been sent yet, or drop it if ``late_ns`` is 0."""
         self._fates[number] = late_ns
 
     def _carry(self, deliver: Callable[[Frame], None], frame: Frame) -> None:
-        """Deliver a frame, unless something else is to become of it."""
+        """Deliver a frame, unless the user has delayed or dropped it."""
         late_ns = self._held_up.pop(id(frame[1]), None) if self._held_up else None
         if late_ns is None:
             deliver(frame)
@@ -183,7 +183,7 @@ class Side:
             self.world.timeline.after(late_ns, deliver, frame)
 
     def asked(self, client: str, node: NodeId, body: RequestBody, at_ns: int | None) -> None:
-        """Tell of a client's question."""
+        """Emit a fact for a client's request."""
         assert not isinstance(body, control_pb2.CommandRequest), "clients give no commands"
         if self._money is not None:
             self._money.asked(body)
@@ -196,11 +196,11 @@ class Side:
     def answered(
         self, node: NodeId, client: str, result: Result, leave_ns: int, at_ns: int | None
     ) -> None:
-        """Tell of an answer to a client."""
-        what = result.reason if isinstance(result, OperationError) else "ok"
-        self._facts.tell("answered", leave_ns, source=node, to=client, at=at_ns, what=what)
+        """Emit a fact for a response to a client."""
+        outcome = result.reason if isinstance(result, OperationError) else "ok"
+        self._facts.tell("answered", leave_ns, source=node, to=client, at=at_ns, what=outcome)
 
-    # What has changed since the last look.
+    # Polling for changes after each slice.
 
     def _look(self) -> None:
         facts, world = self._facts, self.world
@@ -214,7 +214,7 @@ class Side:
         world.events.clear()
         for name, node in world.nodes.items():
             self._look_at_role(name)
-            # Only who has done something can hold something else.
+            # A node's state can have changed only if it has been busy since the last poll.
             if node.core is not None and self._turns.get(name) != node.busy_ns:
                 self._turns[name] = node.busy_ns
                 if self._spread and not node.paused:
@@ -228,9 +228,9 @@ class Side:
         facts.judge(world.now_ns)
 
     def _look_at_role(self, name: NodeId) -> None:
-        """Tell who is off, and the role of who was not heard of or has come back.
+        """Emit that a node is down or paused, or its role if it is new or has come back.
 
-        Later changes are events, unless ranges of keys have leaders of their own.
+        Later role changes arrive as events, unless key ranges have separate leaders.
         """
         node, now_ns = self.world.nodes[name], self.world.now_ns
         if not node.alive:
@@ -261,22 +261,22 @@ class Side:
 
 
 def content(message: Message) -> tuple[str, bool]:
-    """Return what a message of any protocol is called, and whether it carries anything along.
+    """Return the name of a message of any protocol, and whether it carries a payload.
 
-    That is the innermost field that is set: a batch is called after what it consists of.
+    The name is that of the innermost field that is set, so a batch is named after its items.
     """
     name, carries = message.DESCRIPTOR.name, False
     inner: Any = message
     while isinstance(inner, Message):
-        found = [
+        submessages = [
             (field, value)
             for field, value in inner.ListFields()
             if field.type == FieldDescriptor.TYPE_MESSAGE
         ]
-        if not found:
+        if not submessages:
             carries = any(field.is_repeated for field, _ in inner.ListFields())  # packed entries
             break
-        field, inner = found[0]
+        field, inner = submessages[0]
         name = field.name
         carries = field.is_repeated
     return name, carries

@@ -1,4 +1,4 @@
-"""The page as files for any web server: the same engine, run by Python in the browser."""
+"""Exports the live page as a static site; the same engine runs in the browser with Pyodide."""
 
 import os
 import subprocess
@@ -18,9 +18,9 @@ from replication.live.server import PAGE, query
 
 PYODIDE = ("pyodide.mjs", "pyodide.asm.mjs", "pyodide.asm.wasm", "python_stdlib.zip")
 LOCK = "pyodide-lock.json"
-FAMILIES = ("leader", "leaderless")  # what is in their folders comes along anyway
-# Imported by Python itself, so that exactly what the page needs comes along. The compiled part of
-# protobuf does not run in a browser; its twin in Python does.
+FAMILIES = ("leader", "leaderless")  # packages whose backends are always bundled
+# A subprocess imports the engine to list exactly the modules that the page needs. Protobuf's
+# compiled extension does not run in a browser; its pure-Python implementation does.
 _IMPORTS = """
 import importlib, sys
 import leader.multi_leader, leader.primary_backup, leader.raft, leader.sharded
@@ -45,13 +45,13 @@ def export(
     overrides: Sequence[str] = (),
     seed: int | None = None,
 ) -> Path:
-    """Write the site into ``folder``; return its first page, which begins with the scenario.
+    """Write the site into ``folder``; return its index page, which opens with the scenario.
 
-    ``pyodide`` is a folder, whose files come along, or the address of one.
+    ``pyodide`` is a folder, whose files are copied into the site, or the URL of one.
     """
     lesson = Installed().plan(scenario, overrides, seed)
     chosen = [choice.path for choice in lesson.backends.values()]
-    engine = _modules([each for each in chosen if each.partition(".")[0] not in FAMILIES])
+    engine = _modules([path for path in chosen if path.partition(".")[0] not in FAMILIES])
     remote = pyodide.startswith(("http://", "https://"))
     if not remote and not (Path(pyodide) / PYODIDE[0]).is_file():
         raise ConfigError(
@@ -61,17 +61,19 @@ def export(
             ]
         )
     folder.mkdir(parents=True, exist_ok=True)
-    for each in PAGE.iterdir():
-        if each.is_file():
-            (folder / each.name).write_bytes(each.read_bytes())
+    for page_file in PAGE.iterdir():
+        if page_file.is_file():
+            (folder / page_file.name).write_bytes(page_file.read_bytes())
     if not remote:
         (folder / "pyodide").mkdir(exist_ok=True)
         for name in (*PYODIDE, LOCK):
             copyfile(Path(pyodide) / name, folder / "pyodide" / name)
     index = folder / "index.html"
     source = pyodide.rstrip("/") + "/" if remote else "./pyodide/"
-    begun = escape(query(scenario, lesson.seed, ()).removeprefix("#"))
-    marked = f'<html lang="en" data-engine="worker" data-pyodide="{source}" data-begin="{begun}">'
+    fragment = escape(query(scenario, lesson.seed, ()).removeprefix("#"))
+    marked = (
+        f'<html lang="en" data-engine="worker" data-pyodide="{source}" data-begin="{fragment}">'
+    )
     index.write_text(index.read_text().replace('<html lang="en">', marked))
     (folder / "engine.zip").write_bytes(engine)
     (folder / "plans.bin").write_bytes(bytes(pack(Installed(), lesson, scenario)))
@@ -79,13 +81,13 @@ def export(
 
 
 def _modules(backends: Sequence[str]) -> bytes:
-    """Return the code that plays somebody's own ``backends``, and whatever the page offers."""
+    """Return a zip archive of the engine, the built-in backends and the user's ``backends``."""
     environment = {**os.environ, "PROTOCOL_BUFFERS_PYTHON_IMPLEMENTATION": "python"}
     command = [
         sys.executable,
         "-c",
         _IMPORTS,
-        *(each for each in backends if not each.startswith(LIKE)),
+        *(backend for backend in backends if not backend.startswith(LIKE)),
     ]
     listed = subprocess.run(
         command,

@@ -1,5 +1,5 @@
-"""The values that replicas keep where several nodes take writes.
+"""Replicated values for systems in which several nodes accept writes.
 
-versions            what is kept when writes meet
-counters_and_sets   values that merge by themselves
+versions            version vectors and conflict resolution
+counters_and_sets   CRDTs: counters and observed-remove sets
 """

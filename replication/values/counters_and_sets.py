@@ -1,26 +1,27 @@
-"""Counters and sets: values that replicas merge by themselves (Shapiro, Preguica, Baquero and
+"""Counters and sets: CRDTs, which replicas merge without conflicts (Shapiro, Preguica, Baquero and
 Zawirski, "A comprehensive study of Convergent and Commutative Replicated Data Types", 2011).
 
-Their state is a :class:`Siblings` like that of any key, so every way on which versions travel
-carries them, and ``DottedVersions.merge`` is their merge: commutative, associative, idempotent.
+Their state is a :class:`Siblings` like that of any key, so every replication path carries them, and
+``DottedVersions.merge`` is their merge: commutative, associative, idempotent.
 
-- An **observed-remove set** (§3.3.5, OR-Set) is a version for each addition; its dot is the unique
-  tag of the paper. Removed tags are those that the vector covers, so none is kept (Bieniusa et al.,
-  "An optimized conflict-free replicated set", 2012). A removal covers the additions that its
-  context covers, and no others: of an addition and a removal at the same time, the addition wins.
-  So an addition takes the place of an equal one only if its client has read that, or made it.
-- A **counter** (§3.1.3, PN-Counter) is a version for each life of a coordinator, with the sum of
-  what was counted through it. Only that one ever replaces it, so nothing is counted twice.
+- An **observed-remove set** (§3.3.5, OR-Set) has one version per addition; its dot is the unique
+  tag of the paper. Removed tags are those that the vector covers, so none is stored (Bieniusa et
+  al., "An optimized conflict-free replicated set", 2012). A removal covers the additions that its
+  context covers, and no others: an addition wins over a concurrent removal. So an addition replaces
+  an equal one only if its client has read or written that one.
+- A **counter** (§3.1.3, PN-Counter) has one version per process lifetime of a coordinator, with the
+  sum of the increments that it accepted. Only that coordinator ever replaces the version, so
+  nothing is counted twice.
 
-What a retry with the same write id does
-- Of an addition: the element is there once, whoever took the attempts. If it was removed between
-  the two, it is added again.
-- Of a removal: nothing more, whatever was added meanwhile.
-- Of an increment: it counts once, as long as no ``LATEST_MAX`` later increments of the key went
-  through one of the coordinators that took the attempts before the others heard of it.
+A retry with the same write id has these effects:
+- Addition: the element appears once, whichever nodes accepted the attempts. If it was removed
+  between the two, it is added again.
+- Removal: no further effect, whatever was added meanwhile.
+- Increment: it counts once, unless ``LATEST_MAX`` later increments of the key went through one of
+  the attempts' coordinators before the other coordinators learned of it.
 
-A delete, or a plain put with a context, replaces what its context covers. A counter that is counted
-at the same time keeps the whole sum of the coordinator that counted.
+A delete, or a plain put with a context, replaces what its context covers. With a concurrent
+increment, the counter keeps the whole sum of that increment's coordinator.
 """
 
 from typing import Final
@@ -51,7 +52,7 @@ def amount_of(value: bytes) -> int:
 
 
 def require_form(body: storage_pb2.PutRequest) -> None:
-    """Raise InvalidRequest for an update that is none, or whose value it cannot take."""
+    """Raise InvalidRequest for an unknown kind of update, or an invalid value."""
     if body.update == INCREMENT:
         amount_of(body.value)
     elif body.update not in (ADD, REMOVE):
@@ -61,12 +62,12 @@ def require_form(body: storage_pb2.PutRequest) -> None:
 
 
 def recognised(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> Version | None:
-    """Return the version that holds this update already, rather ``actor``'s own than another's."""
+    """Return the version that already contains this update, preferring ``actor``'s own."""
     if body.update != INCREMENT:
         return held.holding(body.write_id)
-    for version in sorted(_counters(held), key=lambda each: each.dot.actor != actor):
+    for version in sorted(_counters(held), key=lambda counter: counter.dot.actor != actor):
         tally = versions_pb2.Tally.FromString(version.value)
-        if any(each.write_id == body.write_id for each in tally.latest):
+        if any(increment.write_id == body.write_id for increment in tally.latest):
             return version
     return None
 
@@ -79,30 +80,30 @@ def value_of(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> bytes:
 
 
 def write_of(held: Siblings, version: Version, removed: bytes, context: VersionVector) -> Siblings:
-    """Return an update as it is merged and sent: ``version``, and what it replaces.
+    """Return the state to merge and replicate: ``version``, and the dots that it replaces.
 
-    ``removed`` is the element of a removal by somebody who had read ``context``.
+    For a removal, ``removed`` is the element; ``context`` is the client's causal context.
     """
     dot = (version.dot.actor, version.dot.counter)
-    gone = [
-        each
-        for each, other in held.versions.items()
-        if each != dot and replaces(version, other, removed, context)
+    replaced = [
+        other_dot
+        for other_dot, other in held.versions.items()
+        if other_dot != dot and replaces(version, other, removed, context)
     ]
     vector = NOTHING
     if version.update == INCREMENT:
-        vector = _superseded(held, version.dot.actor, [*gone, dot])
-    for each in sorted({*gone, dot}):
-        if not vector.covers(*each):
-            vector = vector.with_dot(*each)
+        vector = _superseded(held, version.dot.actor, [*replaced, dot])
+    for covered in sorted({*replaced, dot}):
+        if not vector.covers(*covered):
+            vector = vector.with_dot(*covered)
     return Siblings({dot: version}, vector, vector)
 
 
 def replaces(version: Version, other: Version, removed: bytes, context: VersionVector) -> bool:
-    """Tell whether an update takes the place of ``other``, which says no more than ``version``.
+    """Return whether the update ``version`` makes ``other`` redundant, and so replaces it.
 
-    Tombstones go with any update: what they covered stays covered. An addition that the writer does
-    not know of stays, or a removal by that writer would take it along.
+    Any update replaces tombstones: what they covered stays covered. An addition that the writer has
+    not seen stays, or a later removal by that writer would remove it too.
     """
     if other.tombstone:
         return True
@@ -117,32 +118,32 @@ def replaces(version: Version, other: Version, removed: bytes, context: VersionV
 
 
 def _is_later(version: Version, other: Version) -> bool:
-    """Tell whether the client that wrote ``other`` wrote ``version`` after it."""
+    """Return whether the client that wrote ``other`` wrote ``version`` after it."""
     mine, theirs = version.write_id, other.write_id
     return mine.client_id == theirs.client_id and mine.sequence > theirs.sequence
 
 
 def shown(siblings: Siblings) -> list[Version]:
-    """Return what a read shows: a counter and a set as one version each, plain ones one per write.
+    """Return a read's result: one version per counter, per set and per plain write.
 
-    A merged version has the names of the newest of those that it was made of.
+    A merged version has the write id and dot of the newest of its parts.
     """
     if not any(version.update for version in siblings.versions.values()):
         return siblings.distinct()
-    plain = {dot: each for dot, each in siblings.versions.items() if not each.update}
+    plain = {dot: version for dot, version in siblings.versions.items() if not version.update}
     versions = Siblings(plain, siblings.vector, siblings.seen).distinct() if plain else []
     counters = _counters(siblings)
     if counters:
         versions.append(_merged(counters, str(total(siblings)).encode()))
-    additions = [each for each in siblings.versions.values() if each.update == ADD]
+    additions = [version for version in siblings.versions.values() if version.update == ADD]
     if additions:
-        elements = sorted({each.value for each in additions})
+        elements = sorted({version.value for version in additions})
         versions.append(_merged(additions, SEPARATOR.join(elements)))
     return versions or siblings.distinct()
 
 
 def total(siblings: Siblings) -> int:
-    """Return what a counter shows: every increment once, whoever has counted it."""
+    """Return a counter's value; an increment counts once, even if several coordinators list it."""
     names: set[WriteName] = set()
     result = 0
     for version in _counters(siblings):
@@ -157,10 +158,10 @@ def total(siblings: Siblings) -> int:
 
 
 def _tally(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> versions_pb2.Tally:
-    """Return what ``actor`` has counted, this increment included.
+    """Return the tally of ``actor``, including this increment.
 
-    The oldest ones are settled. Not those that another coordinator lists as well: either of the two
-    would be counted once more, when it is no longer known that they are the same.
+    The oldest increments are folded into ``settled``, except those that another coordinator also
+    lists: without the write id, the duplicate could not be detected and would count twice.
     """
     tally = versions_pb2.Tally()
     latest: list[versions_pb2.Increment] = []
@@ -171,7 +172,7 @@ def _tally(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> versions
             tally.settled += other.settled
             latest += other.latest
         else:
-            elsewhere.update(_name(each.write_id) for each in other.latest)
+            elsewhere.update(_name(listed.write_id) for listed in other.latest)
     latest.append(versions_pb2.Increment(write_id=body.write_id, amount=amount_of(body.value)))
     excess = len(latest) - LATEST_MAX
     for increment in latest:
@@ -184,9 +185,9 @@ def _tally(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> versions
 
 
 def _superseded(held: Siblings, actor: str, gone: list[Dot]) -> VersionVector:
-    """Return the dots of ``actor`` that nothing which stays is named by.
+    """Return all known dots of ``actor``, or none if one of its versions stays live.
 
-    So a counter's writes leave no holes in the vectors of those who missed some of them.
+    This way a counter's writes leave no holes in the vectors of replicas that missed some.
     """
     top = held.vector.top(actor)
     if not top or any(dot[0] == actor and dot not in gone for dot in held.versions):
@@ -202,7 +203,7 @@ def _counters(siblings: Siblings) -> list[Version]:
 
 
 def _merged(versions: list[Version], value: bytes) -> Version:
-    newest = max(versions, key=lambda each: (each.dot.counter, each.dot.actor))
+    newest = max(versions, key=lambda version: (version.dot.counter, version.dot.actor))
     return Version(value=value, write_id=newest.write_id, dot=newest.dot, update=newest.update)
 
 

@@ -1,9 +1,9 @@
-"""The versions of a key where several nodes take writes: what is kept when writes meet.
+"""Version vectors and conflict resolution for keys that several nodes may write.
 
-What a node knows of a key is a :class:`Siblings`: the live versions, each named by its dot, and the
-vector of every dot that it has heard of, live or superseded. A single write is one too: its
-version, and what its writer had read. Two of them merge into one, by the rules of a
-:class:`Versioning`, so replicas agree in whatever order writes reach them.
+A node's state of a key is a :class:`Siblings`: the live versions, each identified by its dot, and
+the vector of every dot that the node has seen, live or superseded. A single write has the same
+form: its version, and its writer's causal context. Two states merge into one by the rules of a
+:class:`Versioning`, so replicas converge in whatever order writes reach them.
 """
 
 from abc import ABC, abstractmethod
@@ -23,13 +23,13 @@ Bounds = tuple[int, ...]
 
 
 class VersionVector:
-    """A set of dots. Not to be changed after it was made: vectors are shared between versions.
+    """A set of dots. Treat it as immutable: vectors are shared between versions.
 
-    {n1: 5} says "the dots 1 to 5 of n1". Who wrote dot 5 without having read dot 4 must not claim
-    dot 4, or his next put would erase it: so a vector may have holes (Malkhi and Terry, "Concise
-    version vectors in WinFS").
+    {n1: 5} means "the dots 1 to 5 of n1". A client that wrote dot 5 without having read dot 4 must
+    not claim dot 4, or its next put would erase that version. So a vector may have holes (Malkhi
+    and Terry, "Concise version vectors in WinFS").
 
-    What is missing of an actor is kept as bounds: ``(2, 4, 6)`` means that 2 and 3 are missing and
+    An actor's missing counters are kept as bounds: ``(2, 4, 6)`` means that 2 and 3 are missing and
     everything from 6 on. A counter is missing if an odd number of bounds is at or below it, so set
     operations need no case distinctions. ``tops`` holds the last bound minus one and ``holes`` the
     bounds before it: a vector without holes is a plain dictionary.
@@ -61,17 +61,17 @@ class VersionVector:
         return self.tops.get(actor, 0)
 
     def covers(self, actor: str, counter: int) -> bool:
-        """Tell whether the dot was seen."""
+        """Return whether the dot was seen."""
         if counter > self.tops.get(actor, 0):
             return False
         return not self.holes or bisect_right(self.holes.get(actor, ()), counter) % 2 == 0
 
     def includes(self, other: "VersionVector") -> bool:
-        """Tell whether every dot of ``other`` was seen."""
+        """Return whether every dot of ``other`` was seen."""
         return self.join(other) is self
 
     def join(self, other: "VersionVector") -> "VersionVector":
-        """Return the dots of both: this vector itself if it has them all, else ``other`` likewise.
+        """Return the union: ``self`` if it includes ``other``, or ``other`` in the reverse case.
 
         Every merge of a write ends here, so vectors without holes are joined in one pass.
         """
@@ -81,10 +81,10 @@ class VersionVector:
         # Which side is returned matters to callers: the same object means that nothing is new.
         more = less = False
         for actor, top in theirs.items():
-            held = mine.get(actor, 0)
-            if top > held:
+            my_top = mine.get(actor, 0)
+            if top > my_top:
                 more = True
-            elif top < held:
+            elif top < my_top:
                 less = True
         if not more:
             return self
@@ -108,10 +108,10 @@ class VersionVector:
         return VersionVector({**self.tops, actor: counter}, holes)
 
     def forgetting(self, holes_max: int) -> "VersionVector":
-        """Return a vector of at most ``holes_max`` holes per actor, for which old dots are dropped.
+        """Return a vector with at most ``holes_max`` holes per actor, by dropping old dots.
 
-        To forget a dot is safe: a version that the client had seen may stay as a sibling. To fill
-        a hole would not be: a version that it had not seen would be lost.
+        Dropping a dot is safe: a version that the client had seen may stay as a sibling. Filling a
+        hole would not be: a version that it had not seen would be lost.
         """
         if all(len(bounds) <= 2 * holes_max for bounds in self.holes.values()):
             return self
@@ -148,7 +148,7 @@ def _single(actor: str, counter: int) -> VersionVector:
 
 
 def _missing_from_both(one: Bounds, other: Bounds) -> list[int]:
-    """Return the bounds of what both miss. Both have an odd number of bounds, and so has this."""
+    """Return the bounds of the counters missing from both. Each list of bounds has odd length."""
     if len(one) == len(other) == 1:
         return [max(one[0], other[0])]
     bounds: list[int] = []
@@ -170,7 +170,7 @@ def fill_vector(message: versions_pb2.VersionVector, vector: VersionVector) -> N
 
 
 def vector_of(message: versions_pb2.VersionVector) -> VersionVector:
-    """Return the vector that ``message`` says.
+    """Return the vector that ``message`` encodes.
 
     Raises ValueError when the bounds of a hole are not ascending or outside of 1 to top.
     """
@@ -194,14 +194,14 @@ Version: TypeAlias = storage_pb2.Version
 class Versions(StrEnum):
     """What happens to concurrent writes of a key."""
 
-    DVV = "dvv"  # all are kept, as siblings, and nothing else is
-    VERSION_VECTOR = "version_vector"  # all are kept, and many that were superseded with them
-    LWW = "lww"  # the greatest wall clock wins, the others vanish
-    HLC = "hlc"  # the same by a hybrid clock: whoever has read a version wins over it
+    DVV = "dvv"  # kept as siblings; superseded versions are dropped
+    VERSION_VECTOR = "version_vector"  # kept as siblings, with many superseded versions
+    LWW = "lww"  # last-write-wins by wall clock: the others are discarded
+    HLC = "hlc"  # last-write-wins by hybrid clock: a write beats the versions its writer read
 
     @property
     def keeps_siblings(self) -> bool:
-        """Whether concurrent writes stay, all of them."""
+        """Whether all concurrent writes are kept."""
         return self in (Versions.DVV, Versions.VERSION_VECTOR)
 
     @property
@@ -212,7 +212,7 @@ class Versions(StrEnum):
 
 @dataclass(slots=True, eq=False)
 class Siblings:
-    """What is known of one key. Not to be changed after it was made.
+    """The versions and causal history of one key. Treat it as immutable.
 
     Versions are concurrent with each other, and their dots are in ``vector``. A dot in ``vector``
     without a version is superseded by a version here, or by one that has superseded that.
@@ -226,7 +226,7 @@ class Siblings:
     seen: VersionVector
 
     def same(self, other: "Siblings") -> bool:
-        """Tell whether both say the same. A dot names one version, so the dots are compared."""
+        """Return whether both states are equal. Versions are compared by their dots."""
         return (
             self.versions.keys() == other.versions.keys()
             and (self.vector is other.vector or self.vector == other.vector)
@@ -244,18 +244,18 @@ class Siblings:
         return None
 
     def is_deleted(self) -> bool:
-        """Tell whether there are tombstones and nothing else."""
-        return bool(self.versions) and all(each.tombstone for each in self.versions.values())
+        """Return whether there are tombstones and nothing else."""
+        return bool(self.versions) and all(version.tombstone for version in self.versions.values())
 
     def newest_ns(self) -> int:
         """Return the greatest timestamp of the live versions, 0 for none."""
-        return max((each.timestamp_ns for each in self.versions.values()), default=0)
+        return max((version.timestamp_ns for version in self.versions.values()), default=0)
 
     def distinct(self) -> list[Version]:
         """Return the live versions, one per write.
 
-        A write that was retried through two coordinators has two dots. Nobody is told of both: it
-        is one write. The smaller dot speaks for it, and the context covers both.
+        A write that was retried through two coordinators has two dots. It is reported once, with
+        the smaller dot, and the context covers both.
         """
         ordered = [self.versions[dot] for dot in sorted(self.versions)]
         if len(ordered) < 2:
@@ -270,41 +270,41 @@ EMPTY: Final = Siblings({}, NOTHING, NOTHING)
 
 
 def single_write(version: Version, context: VersionVector) -> Siblings:
-    """Return the write of ``version`` by somebody who had read ``context``, and nothing else."""
+    """Return the state that holds only ``version``, written with the causal ``context``."""
     dot = (version.dot.actor, version.dot.counter)
     vector = context.with_dot(*dot)
     return Siblings({dot: version}, vector, vector)
 
 
 class Versioning(ABC):
-    """What a kind of versions decides; the rest of the core does not know which one it has."""
+    """A conflict resolution strategy; the rest of the core is independent of the choice."""
 
     @abstractmethod
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Return what both say: commutative, idempotent, and (but for one kind) associative.
+        """Merge two states: commutative, idempotent and, except for ServerVectors, associative.
 
-        Returns ``held`` itself when it says all, else ``incoming`` itself when that says all.
+        Returns ``held`` itself if it equals the result, else ``incoming`` itself if that does.
         """
 
     def accept(
         self, held: Siblings, version: Version, context: VersionVector
     ) -> tuple[Siblings, VersionVector]:
-        """Return a write as it is merged and sent, and what its writer has seen after it.
+        """Return the state to merge and replicate for a write, and its writer's new context.
 
-        ``version`` is new, or was found in ``held``; the writer had read ``context``. Most kinds
-        send a write alone, with what its writer had read.
+        ``version`` is new, or was found in ``held``; the writer had read ``context``. Most
+        strategies replicate only the write and its context.
         """
         write = single_write(version, context)
         return write, write.vector
 
     def staying(self, held: Siblings, context: VersionVector) -> int:
-        """Return how many versions stay beside the write of somebody who had read ``context``."""
+        """Return how many versions remain as siblings of a write with this ``context``."""
         return sum(not context.covers(*dot) for dot in held.versions)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
         """Return the timestamp of a version that this node accepts now, 0 if no clock decides.
 
-        ``read_ns`` is the greatest one that is held of the key or that the writer had read.
+        ``read_ns`` is the greatest timestamp that is stored for the key or that the writer read.
         """
         return 0
 
@@ -314,14 +314,14 @@ class DottedVersions(Versioning):
 
     This is the dotted version vector set of Almeida, Baquero, Goncalves, Preguica and Fonte
     ("Scalable and Accurate Causality Tracking for Eventually Consistent Stores", DAIS 2014), with a
-    vector that may have holes, so that a write can travel alone.
+    vector that may have holes, so that a write can be replicated without its siblings.
     """
 
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep what both have and what the other has never heard of (Almeida et al., sync)."""
+        """Keep versions that both have or that the other has not seen (Almeida et al., sync)."""
         ours, theirs = held.vector, incoming.vector
         vector = ours.join(theirs)
-        # Most often a write meets what its writer had read: then it is all that is left.
+        # Common case: the writer had read everything stored, so only its write remains.
         if vector is theirs and vector is not ours:
             for dot in incoming.versions:
                 if dot not in held.versions and ours.covers(*dot):
@@ -342,17 +342,18 @@ class DottedVersions(Versioning):
 class ServerVectors(DottedVersions):
     """Plain version vectors with an entry per server, as Riak had them before its dots.
 
-    A key has one vector for all its siblings, without holes, so it cannot tell which of them a
-    writer had read: unless its context has everything, all of them stay beside its write. Two
-    writers who take turns make a sibling with each write. Nothing that nobody had read is lost: a
-    writer is not told that it has seen its own write if that would claim what it has not read.
+    A key has one vector for all its siblings, without holes, so it cannot record which of them a
+    writer had read: unless the context covers everything, all of them remain siblings of the write.
+    Two alternating writers create a sibling with each write. No unread version is lost: the context
+    returned to a writer omits its own write if including it would cover unread versions.
     """
 
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
         """Keep the one that descends from the other, or the siblings of both.
 
-        Not associative: a sibling that goes in one order of merges may stay in another. The
-        replicas agree all the same, since equal vectors unite what they hold.
+        Not associative: a sibling that is dropped in one merge order may survive in another. The
+        replicas still converge, since states with equal vectors merge to the union of their
+        versions.
         """
         ours, theirs = held.vector, incoming.vector
         vector = ours.join(theirs)
@@ -366,7 +367,7 @@ class ServerVectors(DottedVersions):
     def accept(
         self, held: Siblings, version: Version, context: VersionVector
     ) -> tuple[Siblings, VersionVector]:
-        """Return all that the key holds with the write: a version alone says too little."""
+        """Return the key's whole state with the write: one version alone cannot be merged."""
         dot = (version.dot.actor, version.dot.counter)
         if dot not in held.versions:
             vector = held.vector.join(context)
@@ -384,7 +385,7 @@ class LastWriteWins(Versioning):
     """The version with the greatest timestamp is kept, whatever its writer had read.
 
     Equal timestamps are decided by the greater dot, so all replicas agree. The vector still grows
-    with every dot: a node never names two writes alike.
+    with every dot: a node never reuses a dot.
     """
 
     def __init__(self) -> None:
@@ -409,20 +410,20 @@ class LastWriteWins(Versioning):
 class HybridClock(LastWriteWins):
     """Last-write-wins by a hybrid logical clock (Kulkarni et al., OPODIS 2014, §3 and §6.2).
 
-    A node's clock is its wall clock, but never behind a timestamp that it has met. So a write wins
-    over every version that its coordinator held or its writer had read, however wrong the clocks
-    are. One of two concurrent writes still vanishes.
+    A node's clock is its wall clock, but never behind a timestamp that it has seen. So a write wins
+    over every version that its coordinator stored or its writer had read, whatever the clock skew.
+    One of two concurrent writes is still discarded.
     """
 
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the greater version, and let the clock hear of it."""
+        """Keep the greater version, and advance the clock to the incoming timestamps."""
         for version in incoming.versions.values():
             if version.timestamp_ns > self._last_ns:
                 self._last_ns = version.timestamp_ns
         return super().merge(held, incoming)
 
     def timestamp_ns(self, wall_ns: int, read_ns: int) -> int:
-        """Return the wall clock, or one more than the greatest timestamp met so far."""
+        """Return the wall clock, or one more than the greatest timestamp seen so far."""
         self._last_ns = max(self._last_ns, read_ns)
         return super().timestamp_ns(wall_ns, read_ns)
 
@@ -460,18 +461,18 @@ def encode(siblings: Siblings) -> bytes:
         message.versions.append(siblings.versions[dot])
     fill_vector(message.vector, siblings.vector)
     if siblings.seen is not siblings.vector and siblings.seen != siblings.vector:
-        # An empty message inside would look as if it were not set: say that it is.
+        # An empty submessage would look unset, so mark it as present.
         message.seen.SetInParent()
         fill_vector(message.seen, siblings.seen)
     return message.SerializeToString()
 
 
 def decode(data: bytes) -> Siblings:
-    """Return what ``encode`` made ``data`` of. Raises DecodeError or ValueError on other bytes."""
+    """Invert ``encode``. Raises DecodeError or ValueError on malformed bytes."""
     if not data:
         return EMPTY
     message = versions_pb2.Siblings.FromString(data)
-    versions = {(each.dot.actor, each.dot.counter): each for each in message.versions}
+    versions = {(version.dot.actor, version.dot.counter): version for version in message.versions}
     vector = vector_of(message.vector)
     seen = vector_of(message.seen) if message.HasField("seen") else vector
     return Siblings(versions, vector, seen)
@@ -487,9 +488,9 @@ def without_value(version: Version) -> Version:
     )
 
 
-# Writers who never read, on a key that others write too, gather a hole for each write of the
-# others. Beyond this many the oldest dots of the client's own writes are forgotten; each may come
-# back as a sibling from a replica that has missed the last 256 writes of this client, no more.
+# A client that never reads, on a key that others write too, gains a hole for each of their writes.
+# Beyond this many holes the oldest dots of the client's own writes are dropped. At worst, each may
+# reappear as a sibling from a replica that has missed this client's last 256 writes.
 CONTEXT_HOLES_MAX: Final = 256
 
 # A counter above this was never handed out, and the next one after it must fit into 64 bits.
@@ -500,10 +501,10 @@ TIMESTAMP_NS_MAX: Final = 2**62
 
 
 def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> bytes:
-    """Return the context of somebody who has seen ``vector``; empty for nothing at all.
+    """Return the causal context of a client that has seen ``vector``; empty if that is empty.
 
-    A read's covers the versions it returned and what they superseded. A write's covers what the
-    request's covered and the new dot, never a version that the writer has not read.
+    A read's context covers the versions it returned and those they superseded. A write's context
+    covers the request's context and the new dot, never a version that the writer has not read.
     """
     if not vector.tops:
         return b""
@@ -515,7 +516,7 @@ def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> by
 def decode_context(key: str, context: bytes) -> VersionVector:
     """Return what the client has seen of ``key``.
 
-    Raises InvalidRequest for bytes that are no context, or are the context of another key.
+    Raises InvalidRequest for a malformed context, or the context of another key.
     """
     if not context:
         return NOTHING
@@ -537,31 +538,31 @@ def context_timestamp_ns(context: bytes) -> int:
 
 
 def change_events(key: str, before: Siblings, after: Siblings) -> Iterator[event_pb2.Event]:
-    """Yield what happened when a replica went from ``before`` to ``after``.
+    """Yield the events for a replica's transition from ``before`` to ``after``.
 
-    A replica tells each transition once: a message that changes nothing tells nothing.
+    Each transition is reported once: a message that changes nothing yields no event.
     """
     added = [dot for dot in after.versions if dot not in before.versions]
     dropped = [dot for dot in before.versions if dot not in after.versions]
     if added and len(after.versions) > 1:
-        # Counters and sets are merged, whatever number of versions they are kept as.
+        # Counters and sets merge on read, so their versions do not count as siblings.
         siblings = [version for version in after.distinct() if not version.update]
         if len(siblings) > 1:
             created = event_pb2.SiblingsCreated(
                 key=key, versions=[without_value(version) for version in siblings]
             )
             yield event_pb2.Event(siblings_created=created)
-    # With more than one version added by a repair it is not known which of them had read what.
+    # If a repair added several versions, it is unknown which of them superseded which.
     if len(dropped) > 1 and len(added) == 1 and not after.versions[added[0]].update:
         yield from _resolved(key, before, after.versions[added[0]], dropped)
-    # With siblings this is never so: a version that goes was read by the writer of a newer one.
+    # Last-write-wins only: with siblings, a dropped version was always read by a later writer.
     for dot in dropped:
         if not after.seen.covers(*dot):
             yield version_dropped(key, before.versions[dot], after)
 
 
 def version_dropped(key: str, dropped: Version, after: Siblings) -> event_pb2.Event:
-    """Return the event that last-write-wins let go a version which the winner had not seen."""
+    """Return the event for a version that last-write-wins discarded, unseen by the winner."""
     (winner,) = after.versions.values()
     return event_pb2.Event(
         version_dropped=event_pb2.VersionDropped(

@@ -1,5 +1,5 @@
-"""One wording for terminal, page, table and picture.
+"""Text formatting shared by the terminal, reports, tables and charts.
 
-amounts   numbers, durations and shares
-phrases   what a node tells, as a sentence
+amounts   numbers, durations and percentages
+phrases   node events as sentences
 """

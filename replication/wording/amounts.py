@@ -1,7 +1,7 @@
-"""How measured and chosen amounts are written: the same in a headline, a table and a page.
+"""Formats measurements and settings, identically in headlines, tables and reports.
 
-A measure that is missing is a dash, never a zero. Three significant digits, a thin space nowhere:
-all characters survive a pull request, a terminal and a projector.
+A missing measurement is a dash, never a zero. Numbers have three significant digits. Thin spaces
+are avoided, so that the text displays correctly in a pull request, a terminal and on a projector.
 """
 
 from math import floor, log10
@@ -39,7 +39,7 @@ def duration_ns(nanoseconds: float | None) -> str:
 
 
 def setting_duration(nanoseconds: int | float) -> str:
-    """Return a duration that somebody chose: exactly, without digits that only measures have."""
+    """Format a configured duration exactly, without rounding or trailing zeros."""
     for unit, factor in (("s", SECOND_NS), ("ms", 1_000_000), ("µs", 1_000)):
         if nanoseconds >= factor:
             return f"{nanoseconds / factor:.12g} {unit}"
@@ -47,17 +47,17 @@ def setting_duration(nanoseconds: int | float) -> str:
 
 
 def setting_ms(milliseconds: float) -> str:
-    """Return a duration in milliseconds that somebody chose, as for a tick."""
+    """Format a configured duration given in milliseconds, such as an axis tick."""
     return setting_duration(milliseconds * 1_000_000)
 
 
 def count(number: int | None) -> str:
-    """Return a whole number with its thousands apart."""
+    """Format an integer with thousands separators."""
     return DASH if number is None else f"{number:,}"
 
 
 def number(value: float | None) -> str:
-    """Return a measure without a unit."""
+    """Format a measurement that has no unit."""
     return DASH if value is None else significant(value)
 
 
@@ -69,7 +69,7 @@ def rate(per_second: float | None) -> str:
 
 
 def share(part: float | None) -> str:
-    """Return a share as per cent; 100 % means all of it and 0 % none, never by rounding."""
+    """Format a fraction as a percentage; never rounds to exactly 0 % or 100 %."""
     if part is None:
         return DASH
     percent = part * 100

@@ -1,4 +1,4 @@
-"""Plain words for what nodes tell: the same in reports, shrunk failures and live pages."""
+"""Describes node events, identically in reports, shrunk failures and live pages."""
 
 from collections import defaultdict
 from collections.abc import Iterable, Sequence
@@ -23,7 +23,7 @@ def plural(amount: int, singular: str, many: str | None = None) -> str:
     return f"{amount:,} {singular if amount == 1 else many or singular + 's'}"
 
 
-# Of events whose words are always the same, but for the names in them.
+# Templates for events whose description varies only in its field values.
 _SENTENCES = {
     "snapshot_taken": "takes a snapshot at index {index} ({bytes} bytes)",
     "snapshot_installed": "installs a snapshot of {sender} at {index}, {bytes} bytes",
@@ -40,9 +40,9 @@ _SENTENCES = {
 
 
 def event(told: NodeEvent) -> str:
-    """Return what a node told, without its name.
+    """Describe a node event, without the node's name.
 
-    Every renderer shortens, so the beginning carries the message.
+    Every renderer truncates, so the important part comes first.
     """
     fields = defaultdict[str, Any](lambda: None, told.fields)
     if told.name in _SENTENCES:
@@ -57,8 +57,8 @@ def event(told: NodeEvent) -> str:
             return f"{role} {term}{follows}" if fields["term"] else role
         case "election_started":
             silence = duration_ns(told.number("silence_ns"))
-            asks = "asks who would vote for it" if fields["pre_vote"] else "stands for election"
-            return f"{asks} {term}, after {silence} without a leader"
+            campaign = "asks who would vote for it" if fields["pre_vote"] else "stands for election"
+            return f"{campaign} {term}, after {silence} without a leader"
         case "vote_cast":
             voter = "would vote" if fields["pre_vote"] else "votes"
             refuses = "would refuse" if fields["pre_vote"] else "refuses"
@@ -67,13 +67,15 @@ def event(told: NodeEvent) -> str:
             return f"{refuses} {fields['candidate']} its vote {term}"
         case "log_truncated":
             dropped = plural(told.number("entries"), "log entry", "log entries")
-            known = [str(each.get("write_id")) for each in fields["acknowledged"] or ()]
-            lost = f", acknowledged ones among them: {listed(known)}" if known else ""
+            write_ids = [str(write.get("write_id")) for write in fields["acknowledged"] or ()]
+            lost = f", acknowledged ones among them: {listed(write_ids)}" if write_ids else ""
             return f"drops {dropped} from index {fields['from_index']} on{lost}"
         case "replication_changed":
             records = plural(told.number("lag_entries"), "record")
-            found = f"{fields['standby']} {fields['state']}"
-            return f"finds {found}, {records} and {duration_ns(told.number('lag_ns'))} behind"
+            standby_state = f"{fields['standby']} {fields['state']}"
+            return (
+                f"finds {standby_state}, {records} and {duration_ns(told.number('lag_ns'))} behind"
+            )
         case "acknowledgement_changed":
             count = told.number("standbys")
             waits = f"waits for {plural(count, 'standby')}" if count else "acknowledges alone"
@@ -82,8 +84,8 @@ def event(told: NodeEvent) -> str:
             reason = f" ({fields['reason']})" if fields["reason"] else ""
             return f"{'holds' if fields['held'] else 'loses'} its lease {term}{reason}"
         case "leadership_transfer":
-            done = "gives up handing" if fields["given_up"] else "hands"
-            return f"{done} its leadership over to {fields['to']} {term}"
+            transfer = "gives up handing" if fields["given_up"] else "hands"
+            return f"{transfer} its leadership over to {fields['to']} {term}"
         case "range_split":
             first = fields["first_key"] or "the first key"
             return f"divides the keys from {first} on at {fields['at']}"
@@ -95,8 +97,8 @@ def event(told: NodeEvent) -> str:
             loser, winner = fields["dropped"] or {}, fields["winner"] or {}
             return f"lets {winner.get('write_id')} win over {loser.get('write_id')} {key}"
         case "siblings_excessive":
-            deed = "refuses a write" if fields["refused"] else "warns of many siblings"
-            return f"{deed} {key}: there are {fields['siblings']}"
+            action = "refuses a write" if fields["refused"] else "warns of many siblings"
+            return f"{action} {key}: there are {fields['siblings']}"
         case "read_repaired":
             lacked = listed(fields["write_ids"] or ["?"])
             return f"repairs {fields['replica']}, which lacked {lacked}"
@@ -104,8 +106,8 @@ def event(told: NodeEvent) -> str:
             lacked = listed(fields["write_ids"] or ["nothing"])
             return f"gets {lacked} from {fields['peer']} by anti-entropy"
         case "hint_stored":
-            stands = "stands in for" if fields["stand_in"] else "keeps a hint for"
-            return f"{stands} {fields['target']}: {fields['key']}"
+            hint_role = "stands in for" if fields["stand_in"] else "keeps a hint for"
+            return f"{hint_role} {fields['target']}: {fields['key']}"
         case "hints_delivered":
             return f"delivers {plural(told.number('hints'), 'hint')} to {fields['target']}"
         case "delete_undone":
@@ -137,9 +139,9 @@ def _is_plain(value: Any) -> bool:
 
 
 def _named(tellings: Iterable[dict[str, Any]] | None) -> str:
-    """Return the names of versions as an event tells them: write ids with their dots."""
+    """Format the versions in an event as write ids with their dots."""
     names = [
-        f"{each.get('write_id')}" + (f" ({each['dot']})" if each.get("dot") else "")
-        for each in tellings or ()
+        f"{version.get('write_id')}" + (f" ({version['dot']})" if version.get("dot") else "")
+        for version in tellings or ()
     ]
     return listed(names) if names else "nothing"

@@ -1,4 +1,4 @@
-"""What can go wrong with an operation, and whether it may have happened all the same.
+"""The exception hierarchy, and whether a failed operation may still have taken effect.
 
     ReplicationError
     ├── OperationError          an operation was refused or is not known to have taken effect
@@ -8,21 +8,22 @@
     │   ├── NotLeader           definite
     │   ├── QuorumUnreachable   definite
     │   ├── Overloaded          definite
-    │   ├── Unreachable         definite, told by the client alone
-    │   ├── Expired             definite, told by the client alone
+    │   ├── Unreachable         definite, raised only by the client
+    │   ├── Expired             definite, raised only by the client
+    │   ├── NothingRead         definite, raised only by the client
     │   ├── LeadershipLost      indefinite
     │   ├── QuorumTimeout       indefinite
-    │   └── Indefinite          everything that nobody classified
-    ├── ConfigError             the user's mistake: all problems at once
-    └── CorruptStore            the disk's: stop the node
+    │   └── Indefinite          any unclassified error
+    ├── ConfigError             invalid user input: all problems at once
+    └── CorruptStore            disk corruption: stop the node
 
 A *definite* error means that the operation did not and never will take effect: the history says
 ``fail``. An *indefinite* one means that it may have, or may yet: the history says ``unknown``.
 A failed read is always ``fail``, since it has no effect to be unsure of.
 
-The gRPC status of each class is chosen so that a client without our details errs on the safe side:
-gRPC libraries make UNAVAILABLE, DEADLINE_EXCEEDED and RESOURCE_EXHAUSTED up themselves, never
-FAILED_PRECONDITION, ABORTED or INVALID_ARGUMENT (grpc/grpc, doc/statuscodes.md).
+The gRPC status of each class is chosen so that a client that ignores our error details errs on the
+safe side: gRPC libraries generate UNAVAILABLE, DEADLINE_EXCEEDED and RESOURCE_EXHAUSTED themselves,
+but never FAILED_PRECONDITION, ABORTED or INVALID_ARGUMENT (grpc/grpc, doc/statuscodes.md).
 """
 
 from collections.abc import Mapping, Sequence
@@ -33,11 +34,11 @@ ERROR_DOMAIN = "replication"
 
 
 class ReplicationError(Exception):
-    """The common base: catch it at an edge, never inside."""
+    """The base class of all errors. Catch it only at entry points."""
 
 
 class ConfigError(ReplicationError):
-    """The user's input is wrong. Carries every problem found, one line each, with its place."""
+    """Invalid user input. Carries every problem found, one line each, with its location."""
 
     def __init__(self, problems: Sequence[str]) -> None:
         assert problems, "a ConfigError names at least one problem"
@@ -45,7 +46,7 @@ class ConfigError(ReplicationError):
         self.problems = tuple(problems)
 
     def __reduce__(self) -> tuple[type["ConfigError"], tuple[tuple[str, ...]]]:
-        """Let it come out of another process as it went in."""
+        """Preserve ``problems`` when the error is pickled to cross a process boundary."""
         return ConfigError, (self.problems,)
 
 
@@ -55,14 +56,14 @@ def check_format(place: object, found: object, newest: int) -> None:
         return
     known = f"1 to {newest}" if newest > 1 else "1"
     if type(found) is int and found > newest:
-        words = f"written by a later version, in format {found}; this one reads {known}: upgrade"
+        message = f"written by a later version, in format {found}; this one reads {known}: upgrade"
     else:
-        words = f"format is {found!r}, expected {known}"
-    raise ConfigError([f"{place}: {words}"])
+        message = f"format is {found!r}, expected {known}"
+    raise ConfigError([f"{place}: {message}"])
 
 
 class CorruptStore(ReplicationError):
-    """A record in the middle of a store fails its checksum: the node must not go on."""
+    """A record in the middle of a store fails its checksum: the node must stop."""
 
 
 class OperationError(ReplicationError):
@@ -79,7 +80,7 @@ class OperationError(ReplicationError):
 
     @property
     def reason(self) -> str:
-        """The class of the error as it travels in ``ErrorInfo.reason``."""
+        """The error's class name, as sent in ``ErrorInfo.reason``."""
         return type(self).__name__
 
     def __eq__(self, other: object) -> bool:
@@ -99,7 +100,7 @@ class InvalidRequest(OperationError):
 
 
 class NoMember(InvalidRequest):
-    """A node is to leave that is no member. Perhaps an earlier attempt has removed it."""
+    """The node to remove is not a member. An earlier attempt may have removed it."""
 
     def __init__(self, node: str, members: str) -> None:
         message = f"{node!r} is no member; members are {members}"
@@ -116,7 +117,7 @@ class Conflict(OperationError):
 class NotLeader(OperationError):
     """Refused before anything was appended. ``leader`` may be empty (unknown) or stale.
 
-    Where keys are spread over several leaders, ``first_key`` is the first one of this leader's.
+    If key ranges have separate leaders, ``first_key`` is the first key of this leader's range.
     """
 
     definite = True
@@ -168,7 +169,7 @@ class Unreachable(OperationError):
 
 
 class Expired(OperationError):
-    """Its time had passed before the client was free for it: nothing was sent."""
+    """The deadline passed while the client was still busy: nothing was sent."""
 
     definite = True
     grpc_status = "DEADLINE_EXCEEDED"
@@ -178,7 +179,7 @@ class Expired(OperationError):
 
 
 class NothingRead(OperationError):
-    """It would have changed what its client had read, and the read failed: nothing was sent."""
+    """The read of a read-modify-write failed, so the write was not sent."""
 
     definite = True
     grpc_status = "FAILED_PRECONDITION"
@@ -188,13 +189,13 @@ class NothingRead(OperationError):
 
 
 class LeadershipLost(OperationError):
-    """In the log of a leader that stepped down: a later leader may commit it or drop it."""
+    """The leader stepped down with the entry uncommitted: a later leader may commit or drop it."""
 
     grpc_status = "UNAVAILABLE"
 
     def __init__(self, term: int) -> None:
-        words = f"the leader of term {term} stepped down before the entry was committed"
-        super().__init__(words, {"term": term})
+        message = f"the leader of term {term} stepped down before the entry was committed"
+        super().__init__(message, {"term": term})
         self.term = term
 
 
@@ -209,9 +210,9 @@ class QuorumTimeout(OperationError):
 
 
 class Indefinite(OperationError):
-    """Nobody said what became of the operation: a broken connection, a deadline, a foreign error.
+    """The outcome is unknown: a broken connection, a timeout, or an unrecognized error.
 
-    ``code`` is the gRPC status that was seen, or the client's own word (``TIMEOUT``).
+    ``code`` is the gRPC status that was seen, or the client's own code (``TIMEOUT``).
     """
 
     def __init__(self, code: str, message: str = "") -> None:
@@ -226,21 +227,21 @@ _OF_NODES = (
 
 
 def operation_error(reason: str, message: str, metadata: Mapping[str, str]) -> OperationError:
-    """Rebuild the error that travelled as ``reason`` with ``metadata``, which has its arguments.
+    """Rebuild an error from the ``reason`` and ``metadata`` (its arguments) sent over gRPC.
 
     An unknown reason, or one whose fields do not parse, becomes ``Indefinite``: in doubt an
     operation may have happened.
     """
-    kind = next((each for each in _OF_NODES if each.__name__ == reason), None)
-    if kind is None:
+    error_type = next((cls for cls in _OF_NODES if cls.__name__ == reason), None)
+    if error_type is None:
         return Indefinite(metadata.get("code", reason or "UNKNOWN"), message)
-    given: dict[str, Any] = {**metadata, "message": message, "metadata": metadata}
+    fields: dict[str, Any] = {**metadata, "message": message, "metadata": metadata}
     try:
         arguments: dict[str, Any] = {
-            name: int(given[name]) if each.annotation is int else given[name]
-            for name, each in signature(kind).parameters.items()
-            if name in given
+            name: int(fields[name]) if parameter.annotation is int else fields[name]
+            for name, parameter in signature(error_type).parameters.items()
+            if name in fields
         }
-        return kind(**arguments)
+        return error_type(**arguments)
     except (TypeError, ValueError):
         return Indefinite("MALFORMED_ERROR", f"{reason}: {message}")

@@ -1,4 +1,4 @@
-"""The promises of a cluster with its settings."""
+"""The guarantees that a cluster gives with its settings."""
 
 from dataclasses import dataclass
 
@@ -7,20 +7,20 @@ LOCAL_QUORUM = "local-quorum"  # a majority of the replicas in the coordinator's
 
 @dataclass(frozen=True, slots=True, kw_only=True)
 class Election:
-    """How a cluster replaces a leader that is gone, as far as its timeouts tell."""
+    """The leader election and failover parameters of a cluster."""
 
     heartbeat_ns: int
-    timeout_min_ns: int  # of silence, after which a node acts; drawn from [min, max)
+    timeout_min_ns: int  # the election timeout is drawn from [min, max)
     timeout_max_ns: int
-    rounds: int = 1  # of votes, pre-votes included; 0: not known
+    rounds: int = 1  # voting rounds, including pre-votes; 0: unknown
     promotion_ns: int = 0  # from the election until the new leader serves
-    manual: bool = False  # nobody is elected unless an operator says so
-    resigns_after_ns: int | None = None  # a leader that hears nobody; None: never
-    priority: tuple[str, ...] = ()  # nodes that are to lead, the preferred one first
+    manual: bool = False  # failover happens only on an operator's command
+    resigns_after_ns: int | None = None  # an isolated leader steps down after this; None: never
+    priority: tuple[str, ...] = ()  # preferred leaders, highest priority first
 
     @property
     def failover_ns(self) -> int:
-        """How long it takes at most to replace a dead leader, if the first election succeeds."""
+        """The maximum time to replace a dead leader, if the first election succeeds."""
         return 0 if self.manual else self.timeout_max_ns + self.promotion_ns
 
 
@@ -28,58 +28,58 @@ class Election:
 class Promises:
     """The guarantees of a cluster with its settings, and how it keeps them.
 
-    It is stored with every history. A broken promise fails a run; what is not promised is judged
-    too, and only informs. The defaults promise nothing, so a backend names exactly what it gives.
-    "Durable" and "fresh" hold while disks forget nothing that was synced.
+    It is stored with every history. A violated guarantee fails a run; properties that are not
+    guaranteed are checked too, for information only. The defaults guarantee nothing, so a backend
+    names exactly what it gives. ``durable`` and ``fresh`` assume that disks lose no synced data.
     """
 
-    sentence: str  # the same for people
-    # Writes of a key follow one another: a put replaces what it finds, a read returns one version.
+    sentence: str  # a human-readable summary
+    # Writes of a key are totally ordered: a put overwrites, and a read returns one version.
     one_order: bool = False
-    # Writes that had not seen each other stay side by side until a writer has read them. With
-    # neither this nor one order a clock decides which of them stays.
+    # Concurrent writes are kept as siblings until a writer has read them. With neither this nor
+    # ``one_order``, timestamps decide which write survives (last-write-wins).
     keeps_siblings: bool = False
-    # Of siblings: those that a writer had read are gone for good once his write or delete is there.
+    # Siblings that a writer had read are removed permanently once its write or delete is stored.
     supersedes: bool = False
     durable: bool = False  # an acknowledged write stays until another replaces it
-    synced: bool = True  # it is on disks before it is acknowledged, so a power cut takes none
-    # A read that asks for no level sees every write acknowledged before it, or what replaced it.
+    synced: bool = True  # writes are synced before the acknowledgement: a power cut loses none
+    # A read at the default level sees every write acknowledged before it, or what replaced it.
     fresh: bool = False
     # Read and write quorums overlap, but a write can still be missed if a skewed clock lets an
     # older one win (unless siblings are kept), or if its tombstone is purged. For a run in which
     # neither can happen, reads are checked as if they were ``fresh``.
     overlap: bool = False
     purge_after_ns: int | None = None  # age at which a tombstone may be purged; None: never
-    # A client that stays with one node sees nothing without what it depends on (causal
-    # consistency), and so keeps all session guarantees.
+    # A client that stays with one node never sees a write without its dependencies (causal
+    # consistency), and so has all session guarantees.
     causal: bool = False
-    converges: bool = False  # replicas that can talk become equal, whether or not anybody reads
-    comparison_ns: int = 0  # in which each node compares itself with one other; 0: is told at once
-    # At which a node gets what it lacks, if the settings limit that.
+    converges: bool = False  # connected replicas converge, even without reads
+    comparison_ns: int = 0  # anti-entropy interval (one peer per round); 0: changes are pushed
+    # The rate at which a lagging node catches up, if the settings limit it.
     bytes_per_s: int = 0
-    idempotent: bool = False  # a write that is sent again replaces no later one
+    idempotent: bool = False  # a retried write never overwrites a later one
     counters_and_sets: bool = False  # puts may be updates (storage_pb2.Update)
     transactions: bool = False  # several keys are read or written in one request
-    # The level that these keep, as ``replication check --level`` calls it; "": none. What is
-    # serializable is strict serializable where reads are fresh.
+    # The isolation level of transactions, as ``replication check --level`` names it; "": none. With
+    # ``fresh`` reads, serializable means strict serializable.
     isolation: str = "serializable"
-    # They stay open between the reads of a client and its writes, so that the store itself watches
-    # over what was read.
+    # Transactions stay open between a client's reads and its writes, so the store itself detects
+    # conflicts on the keys that were read.
     open_transactions: bool = False
-    # Replicas of each key, and how many of them a read and a write wait for; 0: does not say.
+    # Replicas of each key, and how many of them a read and a write wait for; 0: unspecified.
     n: int = 0
     r: int = 0
     w: int = 0
     n_per_region: int = 0  # of the n replicas; 0: placement ignores regions
-    read_level: str = ""  # of a read that names none, if a setting chooses it: "lease"
-    has_leader: bool = False  # one node at a time takes the writes, of all keys
-    forwards: bool = False  # the others pass writes on to it, rather than name it
+    read_level: str = ""  # default level of reads, if a setting chooses it: "lease"
+    has_leader: bool = False  # one node at a time accepts the writes of all keys
+    forwards: bool = False  # followers forward writes to the leader instead of redirecting
     election: Election | None = None
-    gossip_round_ns: int = 0  # in which each node exchanges news with one other; 0: no gossip
+    gossip_round_ns: int = 0  # gossip interval (one peer per round); 0: no gossip
 
     @property
     def nothing(self) -> bool:
-        """Whether no check can hold a cluster to them."""
+        """Whether there is no guarantee for a check to enforce."""
         return not (self.one_order or self.durable or self.fresh or self.overlap or self.converges)
 
     @property
@@ -99,5 +99,5 @@ class Promises:
         return max(least_ns, 3 * election.failover_ns if election else 0)
 
     def settling_limit_ns(self, least_ns: int, members: int) -> int:
-        """Return how long to wait for equal replicas: ``least_ns``, or until all have compared."""
+        """Return how long to wait for convergence: ``least_ns``, or a full anti-entropy cycle."""
         return max(least_ns, members * self.comparison_ns)

@@ -1,7 +1,7 @@
-"""The seam between a replication protocol and everything else.
+"""The interface between a replication protocol and the rest of the framework.
 
-A protocol is a :class:`Core`: a pure state machine. Time, chance and messages are arguments, and
-the result is a list of effects. A core knows no clock, socket, disk or task. It runs in a host
+A protocol is a :class:`Core`: a pure state machine. Time, randomness and messages are arguments,
+and the result is a list of effects. A core uses no clock, socket, disk or task. It runs in a host
 process (``replication.host``) or in the simulation (``replication.simulation``); neither makes a
 protocol decision.
 
@@ -11,15 +11,16 @@ The host has four duties:
    never overtake each other. Nothing listed after a :class:`Persist` leaves the node (no ``Send``,
    no ``Reply``) before that write is durable. Several persists may share one sync. So a core may
    count its own copy at once: every conclusion from it waits for the write.
-2. **Loss is allowed, invention is not.** Messages may be lost, duplicated, delayed and reordered,
-   but never altered. The simulation passes them by reference, so a message must not change after it
-   was sent. A late message may answer an earlier life of its receiver: see ``begin_life``.
-3. **Time.** ``wake`` is called soon after the time that ``wake_at`` returns, which is asked for
-   again after every call. ``monotonic_ns`` never goes back within one life of a core; ``wall_ns``
-   may do anything.
+2. **Unreliable delivery.** Messages may be lost, duplicated, delayed and reordered, but never
+   altered or invented. The simulation passes them by reference, so a message must not change after
+   it was sent. A late message may answer a request from before its receiver restarted: see
+   ``begin_life``.
+3. **Time.** ``wake`` is called soon after the time that ``wake_at`` returns, which is queried again
+   after every call. ``monotonic_ns`` never decreases within one process lifetime; ``wall_ns`` may
+   jump in either direction.
 4. **One caller.** Calls never overlap.
 
-Every request gets exactly one ``Reply`` unless the node dies first. The core itself keeps the
+Every request gets exactly one ``Reply`` unless the node crashes first. The core itself enforces the
 deadline (``Request.deadline_ns``) and answers with an error when it has passed.
 """
 
@@ -55,7 +56,7 @@ CLIENT_ID_BYTES_MAX = 256
 VALUE_BYTES_MAX = 1024 * 1024
 TRANSACTION_KEYS_MAX = 128  # as etcd's default for the operations of a Txn
 
-# Of one key. A core whose promises have no transactions gets only these (see ``check``).
+# Single-key requests. A core that offers no transactions gets only these (see ``check``).
 KeyRequest: TypeAlias = (
     storage_pb2.GetRequest
     | storage_pb2.PutRequest
@@ -84,7 +85,7 @@ class Family(StrEnum):
 
 @dataclass(slots=True)
 class Instant:
-    """One moment on one node. Do not change it after it was made.
+    """A reading of one node's clocks. Treat it as immutable.
 
     ``monotonic_ns`` drives timeouts; its zero is arbitrary and may differ from node to node.
     ``wall_ns`` is Unix time by this node's wall clock, right or wrong.
@@ -94,8 +95,8 @@ class Instant:
     wall_ns: int
 
 
-# Effects are made several times per operation, and frozen classes take twice as long to make. Do
-# not change an effect after it was returned.
+# Effects are created several times per operation, and frozen classes take twice as long to
+# construct. Do not change an effect after it was returned.
 
 
 @dataclass(slots=True)
@@ -154,13 +155,13 @@ Effect: TypeAlias = Persist | Send | Reply | Observe
 
 @dataclass(slots=True)
 class Request:
-    """A client's operation, already checked for size and form (see ``check``).
+    """A client operation, already validated by ``check``, or an operator command.
 
-    Or an operator's command, which is not checked: a core refuses what it does not offer with
-    InvalidRequest, and what another node has to do with NotLeader.
+    Commands are not validated: a core rejects an unsupported one with InvalidRequest, and one that
+    another node must execute with NotLeader.
 
     ``deadline_ns`` is on the node's monotonic clock. A core that cannot answer by then replies with
-    the error that says what is known.
+    the error that best describes what it knows of the outcome.
     """
 
     body: RequestBody
@@ -168,7 +169,7 @@ class Request:
 
 
 class Saved(Protocol):
-    """The durable state of the node's last life. Read it in ``start``, not later."""
+    """The durable state from before the node's last restart. Read it in ``start``, not later."""
 
     def get(self, space: str, key: bytes) -> bytes | None:
         """Return the value, None if there is none."""
@@ -182,25 +183,25 @@ NUMBERS_PER_LIFE: Final = 2**32
 
 @dataclass(frozen=True, slots=True)
 class Life:
-    """One life of a node, from its start until it stops or dies."""
+    """One process lifetime of a node, from its start until it stops or crashes."""
 
-    number: int  # unique among the lives of this node
-    numbers: Iterator[int]  # numbers for its questions, ascending and unique too
-    record: Put  # to be persisted before others hear of either
+    number: int  # unique among the lifetimes of this node
+    numbers: Iterator[int]  # ids for its requests, ascending and unique across lifetimes
+    record: Put  # must be persisted before the number or any id is sent
 
 
 def begin_life(saved: Saved, anywhere: int) -> Life:
-    """Return the life that begins with ``start``.
+    """Return the process lifetime that begins with ``start``.
 
-    A core matches answers to its questions by number, and an answer to an earlier life may still
-    arrive. So all questions take their numbers from here. (Numbers within a term or an epoch need
-    not, since no two lives lead the same one.)
+    A core matches responses to its requests by id, and a response to a request from before a
+    restart may still arrive. So all requests take their ids from here. (Ids within a term or an
+    epoch need not, since no two lifetimes lead the same one.)
 
-    Lives are counted on disk. On a new disk the count begins at ``anywhere``, which has to differ
-    from start to start.
+    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, which has to
+    differ from start to start.
     """
-    found = saved.get("meta", b"life")
-    number = 1 + (anywhere % 2**31 if found is None else int(found))
+    stored = saved.get("meta", b"life")
+    number = 1 + (anywhere % 2**31 if stored is None else int(stored))
     record = Put("meta", b"life", b"%d" % number)
     return Life(number, count(number * NUMBERS_PER_LIFE), record)
 
@@ -212,13 +213,13 @@ class Core(Protocol):
         """Start from the saved state. Called once, before anything else."""
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Take a message of the backend's type from a member of the cluster."""
+        """Handle a message of the backend's type from a member of the cluster."""
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Take an operation or a command; the reply may come now or from a later call."""
+        """Handle an operation or a command; the reply may come now or from a later call."""
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Do what is due. May be called too early; then it does nothing."""
+        """Handle expired timers. May be called too early; then it does nothing."""
 
     def wake_at(self) -> int | None:
         """Return the ``monotonic_ns`` at which this core next has work, None for never."""
@@ -242,14 +243,14 @@ class Core(Protocol):
 
 
 class HostedCore(Core, Protocol):
-    """A node that is not a state machine, but foreign code behind an adapter.
+    """An adapter around third-party code that is not a pure state machine.
 
     It runs on the host's event loop by itself and passes its effects to ``perform`` at any time. It
     has its own files. It cannot be simulated.
     """
 
     def attach(self, folder: Path, perform: Callable[[list[Effect]], None]) -> None:
-        """Take a folder for its files and a way to perform effects; called before ``start``."""
+        """Receive a data folder and a callback that performs effects; called before ``start``."""
 
 
 @dataclass(frozen=True, slots=True)
@@ -268,16 +269,16 @@ class Settings(Protocol):
 
     Fields are ints, floats, bools, strings, StrEnums, or any of these or None. A name that ends in
     ``_ns`` is a duration: scenario files write it without the suffix and with a unit
-    (``heartbeat = "50ms"``). Give each field a meaning with ``setting``.
+    (``heartbeat = "50ms"``). Describe each field with ``setting``.
     """
 
     __dataclass_fields__: ClassVar[dict[str, Any]]
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together: the setting, its value, and what would be right."""
+        """Yield a message for each invalid setting: its name, its value, and what is expected."""
 
 
-SETTINGS_CONFIG: Final[dict[str, Any]] = {}  # settings of the first release named it
+SETTINGS_CONFIG: Final[dict[str, Any]] = {}  # kept for compatibility with the first release
 
 
 def setting(
@@ -287,7 +288,7 @@ def setting(
     *,
     unit: Literal["fraction", "percentile"] | None = None,
 ) -> _T:
-    """Return a field of ``Settings`` with its meaning, which ``replication settings`` shows.
+    """Return a field of ``Settings`` with a description, which ``replication settings`` shows.
 
     A field that is None by default needs an example, written as in a scenario file. A field with a
     ``unit`` also accepts a percentage: "10%" is the fraction 0.1 or the percentile 10.
@@ -305,32 +306,33 @@ class NoSettings:
 
 @dataclass(frozen=True, slots=True)
 class Backend:
-    """One way to replicate: how to make its nodes, and what it promises."""
+    """A replication system: how to create its nodes, and its guarantees."""
 
     name: str
     family: Family
     title: str  # "Raft", as reports print it
     settings_type: type[Any]  # see Settings
-    consistencies: frozenset[storage_pb2.Consistency.ValueType]  # that requests may ask for
-    # By settings and number of members.
+    consistencies: frozenset[storage_pb2.Consistency.ValueType]  # levels that requests may use
+    # The guarantees, given the settings and the number of members.
     promises: Callable[[Any, int], Promises] = lambda settings, members: Promises("Nothing.")
-    # Its nodes are either cores, or those of a real database, or programs in a system of their own.
+    # Nodes are cores (``create``), processes of a real database (``engine``), or programs run by
+    # the backend's own ``system``.
     create: Callable[[Membership, Any, Random], Core] | None = None
     message_type: type[Message] | None = None  # of every message between cores
     engine: "type[Engine] | None" = None
     system: "type[OwnSystem] | None" = None
     program: str = ""
     hosted: bool = False  # its cores are ``HostedCore``
-    fixed_members: bool = False  # nobody joins, leaves or is replaced
-    model: "Model | None" = None  # of another system; its settings are the defaults
-    # By settings and number of members: phrases for column heads, such as "async". Quorums, the
-    # election timeout and the read level are taken from the promises.
+    fixed_members: bool = False  # no node joins, leaves or is replaced
+    model: "Model | None" = None  # the system that it imitates, whose settings are the defaults
+    # Phrases for column headings, such as "async", given the settings and the number of members.
+    # Quorums, the election timeout and the read level are taken from ``promises``.
     summary: Callable[[Any, int], list[str]] = field(
         default=lambda settings, members: [], kw_only=True
     )
-    # By settings: those that others switch off, by their name in a scenario, each with the reason.
+    # Settings that other settings disable, by their name in a scenario, each with the reason.
     unused: Callable[[Any], Mapping[str, str]] = field(default=lambda settings: {}, kw_only=True)
-    # The first release took these in the place of ``promises``.
+    # For compatibility: the first release took these arguments instead of ``promises``.
     promise: InitVar[Callable[[Any], str] | None] = None
     single_register: InitVar[bool] = False
     lossless: InitVar[Callable[[Any, int], bool]] = lambda settings, members: True
@@ -365,7 +367,7 @@ class Backend:
 
 
 def of_one_key(body: _T | storage_pb2.TransactRequest) -> _T:
-    """Return a request to a core without transactions: others were refused before."""
+    """Narrow the type to a single-key request; ``check`` has already rejected transactions."""
     assert not isinstance(body, storage_pb2.TransactRequest), "its promises have no transactions"
     return body
 
@@ -373,7 +375,7 @@ def of_one_key(body: _T | storage_pb2.TransactRequest) -> _T:
 def keys_of(body: StorageRequest) -> list[str]:
     """Return the keys that a request reads or writes."""
     if isinstance(body, storage_pb2.TransactRequest):
-        return [*body.reads, *(each.key for each in body.writes)]
+        return [*body.reads, *(write.key for write in body.writes)]
     return [body.key]
 
 
@@ -384,14 +386,14 @@ def is_read(body: StorageRequest) -> bool:
     )
 
 
-# Returns what is wrong with a request, or None: ``check`` for one cluster.
+# ``check`` bound to one cluster: returns an error message, or None for a valid request.
 CheckRequest: TypeAlias = Callable[[RequestBody], str | None]
 
 
 def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None:
-    """Return what is wrong with a request before a core sees it, or None.
+    """Validate a request before a core sees it; return an error message, or None.
 
-    The caller makes an InvalidRequest of the text.
+    The caller wraps the message in an InvalidRequest.
     """
     if isinstance(body, control_pb2.CommandRequest):
         return None if body.WhichOneof("command") else "the request has no command"
@@ -399,8 +401,8 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
     if isinstance(body, storage_pb2.TransactRequest):
         if not promises.transactions:
             return f"{backend.name} with these settings has no transactions"
-        keys += [each.key for each in body.checks]
-        size = sum(len(each.value) for each in body.writes)
+        keys += [condition.key for condition in body.checks]
+        size = sum(len(write.value) for write in body.writes)
         if problem := _misshapen(body, len(keys)):
             return problem
     elif isinstance(body, storage_pb2.PutRequest | storage_pb2.CompareAndSetRequest):
@@ -414,7 +416,7 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
         if not body.write_id.client_id or body.write_id.sequence < 1:
             return "write_id needs a client_id and a sequence from 1"
         id_bytes = len(body.write_id.client_id.encode())
-        if id_bytes > CLIENT_ID_BYTES_MAX:  # nodes remember it with what it has written
+        if id_bytes > CLIENT_ID_BYTES_MAX:  # nodes store it with the client's writes
             return f"the client_id has {id_bytes} bytes, expected at most {CLIENT_ID_BYTES_MAX}"
         if size > VALUE_BYTES_MAX:
             return f"the value has {size} bytes, expected at most {VALUE_BYTES_MAX}"
@@ -429,12 +431,12 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
 
 
 def _misshapen(body: storage_pb2.TransactRequest, keys: int) -> str | None:
-    """Return what is wrong with the parts of a transaction that names so many keys."""
+    """Return an error message if a transaction that names ``keys`` keys is malformed, or None."""
     if bool(body.reads) == bool(body.writes) or (body.reads and body.checks):
         return "a transaction either reads keys, or writes keys after its checks"
     if keys > TRANSACTION_KEYS_MAX:
         return f"the transaction names {keys} keys, expected at most {TRANSACTION_KEYS_MAX}"
-    written = {each.key for each in body.writes}
+    written = {write.key for write in body.writes}
     return "a transaction writes each key once" if len(written) < len(body.writes) else None
 
 
@@ -448,7 +450,7 @@ def level_name(level: int) -> str:
 
 if not TYPE_CHECKING:
 
-    def __getattr__(name: str) -> Any:  # where programs of the first releases found it
+    def __getattr__(name: str) -> Any:  # for imports written against the first releases
         if name not in ("backend_path", "installed_backends", "load_backend"):
             raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
         return getattr(import_module("replication.backends.registry"), name)

@@ -8,35 +8,35 @@ import pytest
 if TYPE_CHECKING:
     from replication.testing import Cluster
 
-IDLE_MAX = 2  # clusters of other kinds that are kept beside those in use
+IDLE_MAX = 2  # idle clusters with other configurations that are kept running
 
 
 class _Clusters:
-    """The clusters of a session. Each is used by one test after the other."""
+    """The cluster pool of a pytest session. Each cluster is used by one test at a time."""
 
     def __init__(self) -> None:
-        self._free: list[tuple[object, Cluster]] = []  # the one used last comes last
+        self._free: list[tuple[object, Cluster]] = []  # most recently used last
         self._used: list[tuple[object, Cluster]] = []
 
     def get(
         self, item: pytest.Item, system: str, nodes: int, load: Any, settings: dict[str, Any]
     ) -> "Cluster":
-        """Return a cluster of this kind without anything stored, all nodes up."""
+        """Return a cluster with this configuration, with its data reset and all nodes up."""
         from replication.errors import ConfigError, ReplicationError
         from replication.testing import Cluster
 
-        kind = (system, nodes, sorted(settings.items()))
-        for known, cluster in reversed(self._free):
-            if known == kind:
-                self._free.remove((known, cluster))
-                self._used.append((known, cluster))
+        config = (system, nodes, sorted(settings.items()))
+        for free_config, cluster in reversed(self._free):
+            if free_config == config:
+                self._free.remove((free_config, cluster))
+                self._used.append((free_config, cluster))
                 try:
                     cluster.renew(load)
                 except ConfigError:
                     raise
-                except ReplicationError as error:  # it didn't survive the test before
-                    words = f"{system} was started anew, since the one before could not go on"
-                    item.add_report_section("setup", "replicated", f"{words}: {error}")
+                except ReplicationError as error:  # it did not survive the previous test
+                    message = f"{system} was started anew, since the one before could not go on"
+                    item.add_report_section("setup", "replicated", f"{message}: {error}")
                     self._used.pop()
                     cluster.stop()
                     break
@@ -45,15 +45,15 @@ class _Clusters:
             self._free.pop(0)[1].stop()
         cluster = Cluster(system, nodes, load, **settings)
         cluster.start()
-        self._used.append((kind, cluster))
+        self._used.append((config, cluster))
         return cluster
 
     def used(self) -> "list[Cluster]":
-        """Return those of the present test."""
+        """Return the clusters of the current test."""
         return [cluster for _, cluster in self._used]
 
     def release(self) -> None:
-        """Let the next test have those of this one."""
+        """Return the current test's clusters to the pool."""
         self._free += self._used
         self._used = []
 
@@ -78,7 +78,7 @@ def replicated(
 ) -> "Generator[Callable[..., Cluster]]":
     """Return ``replicated(system, nodes=3, load=None, **settings)``: a real database cluster.
 
-    See ``replication.testing.Cluster``. It begins empty, or with what the file ``load`` says.
+    See ``replication.testing.Cluster``. It starts empty, or with the data of the script ``load``.
     """
     from replication.errors import ReplicationError
 
@@ -99,7 +99,7 @@ def replicated(
 def pytest_runtest_makereport(
     item: pytest.Item, call: pytest.CallInfo[None]
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
-    """Tell beside a failed test what happened to its clusters."""
+    """Add the timeline of each cluster to the report of a failed test."""
     report = yield
     clusters = item.stash.get(_USED, None)
     if report.when == "call" and report.failed and clusters is not None:

@@ -1,11 +1,11 @@
-"""A replica in plain Python: write the protocol, and leave the rest to this module.
+"""A simplified API for writing a replication protocol in plain Python.
 
-A subclass of :class:`Replica` says what one node does. ``make(YourReplica)`` is a backend like any
-other: ``--leader your_module:backend`` or ``--leaderless your_module:backend``.
+A subclass of :class:`Replica` defines the behaviour of one node. ``make(YourReplica)`` is a backend
+like any other: ``--leader your_module:backend`` or ``--leaderless your_module:backend``.
 
-Things happen in the order in which you write them, and nothing leaves a node before what you had
-put on its ``disk`` is safe there. Time, chance and messages come from ``self`` alone, so the same
-seed gives the same run, and a failure comes back as often as you like.
+Effects happen in program order, and no message or reply leaves a node before its earlier writes to
+``disk`` are durable. Time, randomness and messages come only from ``self``, so the same seed gives
+the same run, and every failure is reproducible.
 """
 
 import sys
@@ -26,41 +26,41 @@ from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 MS: Final = 1_000_000  # in nanoseconds, like every time here
-HASTY_NS: Final = 10_000  # no network is as fast: who waits for less has forgotten MS
+HASTY_NS: Final = 10_000  # faster than any network: a shorter timer probably lacks ``* MS``
 HASTY_MAX: Final = 100
 ROLES: Final = ("follower", "candidate", "leader", "replica")
 
 
 class Record(msgspec.Struct, frozen=True, tag=True):
-    """Typed fields that can be sent and kept: ``class Vote(Record): term: int``."""
+    """Typed fields that can be sent and stored: ``class Vote(Record): term: int``."""
 
 
 class Value(Record, frozen=True):
-    """What one write leaves under a key. Keep it whole: the checks know a write by its writer."""
+    """The value of one write. Store all its fields: the checks identify a write by its writer."""
 
     data: bytes | None  # None: the key was deleted
     writer: str  # the client
-    number: int  # of this write, among those of the client
-    time_ns: int = 0  # on the wall clock of the node that took the write
+    number: int  # the client's sequence number for this write
+    time_ns: int = 0  # on the wall clock of the node that accepted the write
 
 
 Held: TypeAlias = Value | list[Value]  # one value, or siblings
 
 
 class Request(msgspec.Struct):
-    """What a client asks for. ``value`` is what it writes; None when it reads ``key``."""
+    """A client request. ``value`` is the value to write, or None for a read of ``key``."""
 
-    id: int  # of no other request to this node, in any of its lives
+    id: int  # unique on this node, even across restarts
     key: str
     value: Value | None
-    context: Any  # of a write: what ``answer`` gave to the read it is based on; None: of none
+    context: Any  # of a write: the context that ``answer`` gave to its preceding read, or None
     deadline_ns: int
 
 
 class Disk(MutableMapping[str, Any]):
     """A dict that survives a crash: numbers, text, bytes, records, and lists and dicts of these.
 
-    Assign to keep something. What is read is a copy, with tuples for lists.
+    Assign to persist a value. A read returns a copy, in which lists have become tuples.
     """
 
     def __init__(
@@ -100,44 +100,44 @@ class Disk(MutableMapping[str, Any]):
 
 
 class Replica:
-    """One node. Write ``start``, ``read``, ``write``, ``receive`` and ``ring``; use the rest."""
+    """One node. Override ``start``, ``read``, ``write``, ``receive``, ``ring``; call the rest."""
 
     family: ClassVar[str] = "leader"  # or "leaderless"
-    promises: ClassVar[Promises | None] = None  # what the checks hold you to
+    promises: ClassVar[Promises | None] = None  # the guarantees that the checks enforce
 
     me: str
     members: tuple[str, ...]  # all nodes, this one too
     peers: tuple[str, ...]  # the others
     random: Random
     disk: Disk
-    values: dict[str, Held]  # what this replica would answer; the checks compare the replicas by it
-    now_ns: int  # of a clock that never goes back
-    wall_ns: int  # of a clock that may be wrong
+    values: dict[str, Held]  # current value by key; the checks use it to compare replicas
+    now_ns: int  # monotonic clock
+    wall_ns: int  # wall clock, which may be skewed
     role: str
     term: int
     leader: str  # "" when it knows none
-    _ringing = ""  # the timer that has just run out
-    _hasty = 0  # how often in a row a timer was set again to nearly nothing
+    _ringing = ""  # the timer whose ``ring`` call is in progress
+    _hasty = 0  # consecutive times that a timer was reset to less than HASTY_NS
 
     def start(self) -> None:
-        """The node starts, or starts again: only what is on ``disk`` is still there."""
+        """Handle a start or restart. Only the contents of ``disk`` survive a restart."""
 
     def read(self, request: Request) -> None:
-        """A client reads ``request.key``: answer now, or when you can."""
+        """Handle a read of ``request.key``; answer now or later."""
         raise NotImplementedError(f"{type(self).__name__} has no method read")
 
     def write(self, request: Request) -> None:
-        """A client writes ``request.value``."""
+        """Handle a write of ``request.value``."""
         raise NotImplementedError(f"{type(self).__name__} has no method write")
 
     def receive(self, sender: str, message: Any) -> None:
-        """A peer has sent a message. It may be late, come twice, or after a later one."""
+        """Handle a message from a peer. It may be delayed, duplicated or reordered."""
 
     def ring(self, timer: str) -> None:
-        """A timer that was set has run out."""
+        """Handle the expiry of a timer."""
 
     def homes(self, key: str) -> tuple[str, ...]:
-        """Return the replicas that are to hold ``key``: all, unless you say otherwise."""
+        """Return the replicas that should store ``key``; by default all members."""
         return self.members
 
     def send(self, to: str, message: Record) -> None:
@@ -157,28 +157,30 @@ class Replica:
     ) -> None:
         """Answer a read with ``value``, or acknowledge a write. A second answer does nothing.
 
-        ``counted`` names the replicas that the answer rests on; reports show them. ``context``
+        ``counted`` names the replicas whose responses were counted; reports show them. ``context``
         comes back with the client's next write of the key.
         """
-        replicas = [storage_pb2.Replica(node=each) for each in sorted(counted)]
+        replicas = [storage_pb2.Replica(node=node) for node in sorted(counted)]
         served = storage_pb2.Served(node=self.me, term=self.term, replicas=replicas)
-        seen = b"" if context is None else msgspec.msgpack.encode(context)
+        encoded_context = b"" if context is None else msgspec.msgpack.encode(context)
         response: seam.StorageResponse
         if request.value is None:
             versions = _versions(value)
-            response = storage_pb2.GetResponse(versions=versions, served=served, context=seen)
+            response = storage_pb2.GetResponse(
+                versions=versions, served=served, context=encoded_context
+            )
         elif request.value.data is None:
-            response = storage_pb2.DeleteResponse(served=served, context=seen)
+            response = storage_pb2.DeleteResponse(served=served, context=encoded_context)
         else:
-            response = storage_pb2.PutResponse(served=served, context=seen)
+            response = storage_pb2.PutResponse(served=served, context=encoded_context)
         self._reply(request, response)
 
     def refuse(self, request: Request) -> None:
-        """Say that nothing was done, and who leads: the client asks there."""
+        """Reject the request without effect, and redirect the client to the leader."""
         self._reply(request, NotLeader(self.leader, self.term))
 
     def set_timer(self, name: str, after_ns: int) -> None:
-        """Have ``ring(name)`` called after that time; a timer of this name begins anew."""
+        """Schedule ``ring(name)`` after ``after_ns``, replacing any timer of the same name."""
         hasty = name == self._ringing and after_ns < HASTY_NS
         self._hasty = self._hasty + 1 if hasty else 0
         if self._hasty == HASTY_MAX:
@@ -189,11 +191,11 @@ class Replica:
         self._timers[name] = self.now_ns + after_ns
 
     def stop_timer(self, name: str) -> None:
-        """Forget the timer, if it runs."""
+        """Cancel the timer, if it is set."""
         self._timers.pop(name, None)
 
     def become(self, role: str, term: int = 0, leader: str = "") -> None:
-        """Tell the world which of the ``ROLES`` this node has."""
+        """Set this node's role, one of ``ROLES``, and record the change in the history."""
         if role not in ROLES:
             raise ValueError(f"no role {role!r}, expected one of {', '.join(ROLES)}")
         if (role, term, leader) == (self.role, self.term, self.leader):
@@ -204,7 +206,7 @@ class Replica:
 
     def __init__(self, membership: seam.Membership, random: Random) -> None:
         self.me, self.members, self.random = membership.node, membership.members, random
-        self.peers = tuple(each for each in self.members if each != self.me)
+        self.peers = tuple(node for node in self.members if node != self.me)
         self.values = {}
         self.role, self.term, self.leader = "", 0, ""
         self._timers: dict[str, int] = {}
@@ -212,9 +214,9 @@ class Replica:
         self._effects: list[seam.Effect] = []
 
     def _reply(self, request: Request, result: seam.Response | OperationError) -> None:
-        asked = self._open.pop(request.id, None)
-        if asked is not None:
-            self._effects.append(seam.Reply(asked[0], result))
+        pending = self._open.pop(request.id, None)
+        if pending is not None:
+            self._effects.append(seam.Reply(pending[0], result))
 
 
 _NOT_OFFERED = (
@@ -225,9 +227,9 @@ _NOT_OFFERED = (
 
 
 class ReplicaCore:
-    """A ``Replica`` as a ``replication.protocol.Core``."""
+    """Adapts a ``Replica`` to ``replication.protocol.Core``."""
 
-    steps: ClassVar[int] = 0  # of all of them
+    steps: ClassVar[int] = 0  # inputs handled by all instances together
 
     def __init__(self, replica: Replica) -> None:
         self.replica = replica
@@ -240,9 +242,9 @@ class ReplicaCore:
         return self.replica
 
     def _done(self) -> list[seam.Effect]:
-        done = self.replica._effects.copy()
+        effects = self.replica._effects.copy()
         self.replica._effects.clear()
-        return done
+        return effects
 
     def start(self, now: seam.Instant, saved: seam.Saved) -> list[seam.Effect]:
         replica = self._at(now)
@@ -273,15 +275,15 @@ class ReplicaCore:
             data = body.value if isinstance(body, storage_pb2.PutRequest) else None
             value = Value(data, body.write_id.client_id, body.write_id.sequence, now.wall_ns)
             context = msgspec.msgpack.decode(body.context) if body.context else None
-        asked = Request(next(self._numbers), body.key, value, context, request.deadline_ns)
-        replica._open[asked.id] = request_id, asked
-        (replica.read if value is None else replica.write)(asked)
+        client_request = Request(next(self._numbers), body.key, value, context, request.deadline_ns)
+        replica._open[client_request.id] = request_id, client_request
+        (replica.read if value is None else replica.write)(client_request)
         return self._done()
 
     def wake(self, now: seam.Instant) -> list[seam.Effect]:
         replica = self._at(now)
         for name, at in sorted(replica._timers.items(), key=itemgetter(1)):
-            # An earlier one may have stopped it, or set it anew.
+            # An earlier timer's handler may have cancelled or reset this one.
             if at <= now.monotonic_ns and replica._timers.get(name) == at:
                 del replica._timers[name]
                 replica._ringing = name
@@ -300,27 +302,27 @@ class ReplicaCore:
         return []
 
     def status(self) -> control_pb2.NodeStatus:
-        it = self.replica
+        replica = self.replica
         return control_pb2.NodeStatus(
-            node=it.me,
-            backend=type(it).__name__.lower(),
-            role=_role(it.role),
-            term=it.term,
-            leader=it.leader,
-            serving=it.role == "replica" or bool(it.leader),
-            keys=len(it.values),
+            node=replica.me,
+            backend=type(replica).__name__.lower(),
+            role=_role(replica.role),
+            term=replica.term,
+            leader=replica.leader,
+            serving=replica.role == "replica" or bool(replica.leader),
+            keys=len(replica.values),
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        it = self.replica
-        for key, held in sorted(it.values.items()):
-            versions = _versions(held, bare=True)
-            yield control_pb2.KeyContents(key=key, owners=it.homes(key), versions=versions)
+        replica = self.replica
+        for key, stored in sorted(replica.values.items()):
+            versions = _versions(stored, bare=True)
+            yield control_pb2.KeyContents(key=key, owners=replica.homes(key), versions=versions)
 
 
 @dataclass(frozen=True)
 class Cores:
-    """Makes the cores of a backend that is written as a ``Replica``."""
+    """Core factory for a backend that is written as a ``Replica``."""
 
     replica: type[Replica]
 
@@ -349,23 +351,23 @@ def _role(name: str) -> event_pb2.Role.ValueType:
 
 
 def _versions(held: Held | None, bare: bool = False) -> list[storage_pb2.Version]:
-    """Return what is held as the API has it, without the data if ``bare``."""
+    """Convert stored values to API versions, without the data if ``bare``."""
     values = held if isinstance(held, list) else [] if held is None else [held]
     return [
         storage_pb2.Version(
-            value=b"" if bare else each.data or b"",
-            tombstone=each.data is None,
-            write_id=storage_pb2.WriteId(client_id=each.writer, sequence=each.number),
+            value=b"" if bare else value.data or b"",
+            tombstone=value.data is None,
+            write_id=storage_pb2.WriteId(client_id=value.writer, sequence=value.number),
         )
-        for each in values
+        for value in values
     ]
 
 
 def _records(replica: type[Replica]) -> dict[str, type[Record]]:
-    """Return the records that the modules of a replica know, by name."""
-    found: dict[str, type[Record]] = {"Value": Value}
-    for module in {each.__module__: None for each in replica.__mro__ if issubclass(each, Replica)}:
-        for each in vars(sys.modules[module]).values():
-            if isinstance(each, type) and issubclass(each, Record) and each is not Record:
-                found.setdefault(each.__name__, each)
-    return found
+    """Return the ``Record`` types visible in the modules of a replica class, by name."""
+    record_types: dict[str, type[Record]] = {"Value": Value}
+    for module in {cls.__module__: None for cls in replica.__mro__ if issubclass(cls, Replica)}:
+        for member in vars(sys.modules[module]).values():
+            if isinstance(member, type) and issubclass(member, Record) and member is not Record:
+                record_types.setdefault(member.__name__, member)
+    return record_types

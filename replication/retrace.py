@@ -1,4 +1,4 @@
-"""A simulated run once more, so that its page begins with the steps that broke a promise."""
+"""Replays a simulated run, so that its report begins with the trace of a violated guarantee."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -16,20 +16,25 @@ from replication.simulation.execute import simulate_both
 from replication.simulation.recording import Recorder
 from replication.simulation.retelling import retell
 
-NODES_MAX = 50  # more take minutes
+NODES_MAX = 50  # larger clusters take minutes to replay
 
 
 def retrace(folder: Path, run: RunFindings, wanted: Witness | None = None) -> Path | None:
-    """Write the page of a run anew, with the steps that led to a witness; return it.
+    """Rewrite a run's report with the steps that led to a witness; return the report's path.
 
-    By default it is one of the first broken promise, or what came before code raised. None: there
-    is neither, or the run can't be repeated: nodes had real time, or the software has changed.
+    The default is a witness of the first violated guarantee, or the steps before an exception.
+    Returns None if there is neither, or if the run is not reproducible because nodes ran in real
+    time or the software has changed.
     """
     for name, side in run.sides.items():
-        known = [each for finding in side.findings.values() for each in finding.witnesses]
-        # The words of the wanted one may have been made readable.
-        same = [each for each in known if wanted and _proof(each) == _proof(wanted)]
-        witnesses = _broken(side) if wanted is None else same[:1]
+        all_witnesses = [
+            witness for finding in side.findings.values() for witness in finding.witnesses
+        ]
+        # Ignore the text: that of ``wanted`` may have been reworded for display.
+        matching = [
+            witness for witness in all_witnesses if wanted and _proof(witness) == _proof(wanted)
+        ]
+        witnesses = _broken(side) if wanted is None else matching[:1]
         if side.simulated and (witnesses or (side.problems and wanted is None)):
             return _retold(folder, run, Family(name), witnesses)
     return None
@@ -40,9 +45,9 @@ def _proof(witness: Witness) -> tuple[Sequence[int], int | None]:
 
 
 def _broken(side: SideFindings) -> list[Witness]:
-    """Return the witnesses of the first promise that was broken."""
-    found = (e for e in side.findings.values() if e.promised and e.verdict is Verdict.VIOLATED)
-    return next((each.witnesses for each in found if each.witnesses), [])
+    """Return the witnesses of the first violated guarantee."""
+    violated = (e for e in side.findings.values() if e.promised and e.verdict is Verdict.VIOLATED)
+    return next((finding.witnesses for finding in violated if finding.witnesses), [])
 
 
 def _retold(
@@ -52,7 +57,7 @@ def _retold(
         plan = read_plan(folder / PLAN_FILE)
     except ReplicationError:
         return None
-    families = [Family(each) for each in run.sides]
+    families = [Family(name) for name in run.sides]
     if take_part(plan, families) or len(plan.nodes) > NODES_MAX:
         return None
     history = read_history(folder / family)
@@ -61,13 +66,13 @@ def _retold(
         sides = simulate_both(plan, families=families, recorders={family: recorder})
         return sides[family].history.operations == history.operations
 
-    found = [witnessed(history, each) for each in witnesses]
+    focus_points = [witnessed(history, witness) for witness in witnesses]
     if history.problems:
-        found = focuses(run.sides[family], history, "", "", [])
-    told = retell(again, found, history.promises.w)
-    if told is None:
+        focus_points = focuses(run.sides[family], history, "", "", [])
+    retelling = retell(again, focus_points, history.promises.w)
+    if retelling is None:
         return None
-    _, trace = told
+    _, trace = retelling
     trace.title, trace.origin_ns = f"{run.title} · seed {run.seed}", history.load_start_ns
     run_directory.write_trace(folder, trace)
     return run_directory.write_reports(folder, run)

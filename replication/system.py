@@ -1,4 +1,4 @@
-"""The seam between a cluster under test and the runner of a plan.
+"""The interface between a cluster under test and the runner of a plan.
 
 A :class:`System` is a cluster as ``replication.runner`` sees it. It may consist of node
 processes (``replication.cluster``), of the same cores in virtual time (``replication.simulation``),
@@ -8,8 +8,8 @@ does it and reports what it saw.
 A system has four duties:
 
 1. **One clock.** All times that it reports (events, counters, evidence) are those of ``clock``.
-2. **Faults of links, clocks and disks belong to the machine.** Each call sets the whole state and
-   replaces the one before. The state also holds for a process that starts or resumes later.
+2. **Link, clock and disk faults outlast a process.** Each call sets the whole state and replaces
+   the previous one. The state also applies to a process that starts or resumes later.
 3. **Evidence.** A call that does something to a node returns what was observed, not what was
    intended. A fault without evidence counts as not effective.
 4. **At most one answer for each attempt,** in any order. If there is none, the client gives up.
@@ -37,7 +37,7 @@ Link: TypeAlias = tuple[str, str]  # source and destination, nodes or clients
 
 
 class NodeFailed(ReplicationError):
-    """A node did not start, ended by itself, or the cluster does not serve."""
+    """A node did not start or exited unexpectedly, or the cluster does not serve."""
 
     def __init__(self, node: str, words: str) -> None:
         super().__init__(words)
@@ -61,8 +61,8 @@ class DiskState:
     """The faults of a node's disk."""
 
     slow_ns: int = 0  # added to every sync
-    stalled: bool = False  # no sync ends
-    full: bool = False  # every write is refused, which ends the node
+    stalled: bool = False  # no sync completes
+    full: bool = False  # every write fails, which makes the node exit
 
 
 @dataclass(frozen=True, slots=True)
@@ -71,7 +71,7 @@ class DiskCounts:
 
     slowed: int = 0
     stalled: int = 0
-    refused: int = 0  # writes; not counted where the first one ends the node
+    refused: int = 0  # writes; not counted if the node exits at the first one
 
 
 @dataclass(slots=True)
@@ -85,11 +85,11 @@ class Account:
     counters: dict[NodeId, dict[str, int]] = field(default_factory=dict)
     delays: Spans = field(default_factory=dict)  # one way, by leg (``replication.history.delays``)
     progress: Sequence[Report] = ()  # of replication, in order of time for each node
-    machine: MachineReport = field(default_factory=MachineReport)  # how busy it was under load
-    conditions: str = ""  # of a real database: who fails over, and what is not at its default
-    polled_every_ns: int = 0  # how often nodes without events were asked who leads, else 0
-    simulated_disks: bool = False  # of a real database: they answer a sync at once
-    sync_ns_p50: int | None = None  # how fast the disks are
+    machine: MachineReport = field(default_factory=MachineReport)  # CPU contention during the load
+    conditions: str = ""  # real databases: the failover mechanism and non-default settings
+    polled_every_ns: int = 0  # interval of leader polls for nodes without events, else 0
+    simulated_disks: bool = False  # real databases: syncs return immediately
+    sync_ns_p50: int | None = None  # disk sync latency
     sync_ns_p99: int | None = None
 
 
@@ -100,13 +100,13 @@ class Clock(Protocol):
         """Return the time since the system was made."""
 
     def soon_ns(self) -> int:
-        """Return the next moment that leaves time to prepare a load."""
+        """Return the earliest start time that leaves enough time to prepare a load."""
 
     def unix_ns(self) -> int:
         """Return the Unix time at time 0."""
 
     def cpu_s(self) -> float:
-        """Return the CPU time of this process; 0 if it takes none from the nodes."""
+        """Return the CPU time of this process; 0 if it does not compete with the nodes for CPU."""
 
     def at(self, when_ns: int, call: Callable[[], None]) -> None:
         """Call ``call`` at ``when_ns``, or soon if that has passed. It cannot be cancelled."""
@@ -116,7 +116,7 @@ class Clock(Protocol):
 
 
 class Connection(Protocol):
-    """One client's way to all nodes."""
+    """One client's connection to all nodes."""
 
     def submit(self, attempt: Attempt) -> bool:
         """Begin the attempt; return False if its node is not connected and nothing was sent."""
@@ -126,14 +126,14 @@ class System(Protocol):
     """One cluster under test, from before its start to after its end."""
 
     simulated: bool
-    failures: list[NodeFailed]  # nodes that ended by themselves
-    failed: asyncio.Event  # set with the first of them
+    failures: list[NodeFailed]  # nodes that exited unexpectedly
+    failed: asyncio.Event  # set at the first failure
 
     @property
     def clock(self) -> Clock:
-        """The time of the history."""
+        """The clock of the history's timestamps."""
 
-    # Life.
+    # Lifecycle.
 
     async def start(self) -> None:
         """Start all members; raise NodeFailed if one does not start. Needs a running loop."""
@@ -156,19 +156,19 @@ class System(Protocol):
         """Start a node that is down; return when it answers."""
 
     async def kill(self, node: NodeId) -> Evidence:
-        """End a node at once. What it has written survives, synced or not."""
+        """Kill a node. Its writes survive, synced or not."""
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
-        """End a node at once and drop its unsynced writes, or with ``torn`` only a part of them."""
+        """Kill a node and drop its unsynced writes, or with ``torn`` only some of them."""
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Ask a node to end; return when it has."""
+        """Shut a node down gracefully; return when it has exited."""
 
     async def wipe(self, node: NodeId) -> Evidence:
         """Delete the store of a node that is down."""
 
     async def pause(self, node: NodeId) -> Evidence:
-        """Stop a node in its tracks; its connections stay open."""
+        """Suspend a node; its connections stay open."""
 
     async def resume(self, node: NodeId) -> Evidence:
         """Let a paused node continue."""
@@ -176,9 +176,9 @@ class System(Protocol):
     # Links, clocks and disks.
 
     async def set_links(self, rules: Sequence[LinkRule]) -> Sequence[Evidence]:
-        """Put exactly these rules in force; return when they hold everywhere.
+        """Replace all link rules with ``rules``; return when they apply on every node.
 
-        Where nobody counts messages between nodes, whoever cut the links says what was done.
+        A system that cannot count messages between nodes returns evidence of what it did instead.
         """
 
     async def struck(self, verb: str, links: Iterable[Link]) -> dict[Link, int]:
@@ -191,9 +191,9 @@ class System(Protocol):
         """Replace the disk fault of a node; return the affected syncs so far."""
 
     def refused_write(self, node: NodeId) -> Evidence:
-        """Return how a node ended by itself; it is proof if its disk was full."""
+        """Describe how a node exited; this proves the fault if the cause was a full disk."""
 
-    # Looking.
+    # Observation.
 
     async def statuses(
         self, nodes: Iterable[NodeId], timeout_s: float = 1.0
@@ -209,7 +209,7 @@ class System(Protocol):
     def account(self) -> Account:
         """Return counters and observations; they are complete after ``stop``."""
 
-    # Work.
+    # Requests.
 
     def connect(self, client: str, sink: Sink) -> Connection:
         """Return the connection of ``client`` to the nodes; results go to ``sink``."""
@@ -221,24 +221,24 @@ class System(Protocol):
 
 
 class OwnSystem(System, Protocol):
-    """A system that a backend brings along (``replication.protocol.Backend``)."""
+    """A system that a backend provides itself (``replication.protocol.Backend``)."""
 
     def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
-        """Make it, without starting anything. Needs a running loop."""
+        """Create the system without starting anything. Needs a running loop."""
 
     @staticmethod
     def refusals(plan: Plan, family: Family) -> Iterable[str]:
-        """Yield what of a plan it can't do."""
+        """Yield a message for each part of ``plan`` that the system does not support."""
 
 
 _WITHOUT_LEADER = {event_pb2.ROLE_UNSPECIFIED, event_pb2.ROLE_REPLICA}
 
 
 def not_serving(nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.NodeStatus]) -> str:
-    """Return why ``nodes`` do not serve their clients in full, by their own words; "" if they do.
+    """Return why ``nodes`` are not fully serving, according to their statuses; "" if they are.
 
-    They do if all know the same leader, or if no replica considers another dead. A leader without a
-    term, as of several, is nobody's but its own.
+    They are if all know the same leader, or if no replica suspects another. Leaders without a term,
+    as in multi-leader replication, need not agree on one leader.
     """
     members = tuple(nodes)
     for node in members:
@@ -251,9 +251,11 @@ def not_serving(nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.Node
         why = "no leader is known to" if lacks_leader else "status().serving is false at"
         return f"{why} {', '.join(waiting)}"
     for node in members:
-        lost = [peer.node for peer in found[node].peers if not peer.alive and peer.node in members]
-        if found[node].role in _WITHOUT_LEADER and lost:
-            return f"{node} does not see {', '.join(lost)}"
+        suspected = [
+            peer.node for peer in found[node].peers if not peer.alive and peer.node in members
+        ]
+        if found[node].role in _WITHOUT_LEADER and suspected:
+            return f"{node} does not see {', '.join(suspected)}"
     followed = sorted({found[node].leader for node in members if found[node].term} - {""})
     if len(followed) > 1:
         return f"not all follow one leader: some take {' and others '.join(followed)} for it"

@@ -1,4 +1,4 @@
-"""A real database cluster for the test of another program.
+"""A real database cluster with fault injection, for testing applications.
 
     from replication.testing import Cluster
 
@@ -7,8 +7,8 @@
         with db.kill("leader"):
             shop.order("tea")
 
-A fault acts from the call on, and is healed at the end of its ``with``. In pytest, the fixture
-``replicated`` gives the same, and keeps clusters from one test to the next.
+A fault takes effect at the call, and is healed at the end of its ``with`` block. In pytest, the
+fixture ``replicated`` provides the same clusters and reuses them between tests.
 """
 
 import asyncio
@@ -26,7 +26,7 @@ LEADER = "leader"
 
 
 class Fault:
-    """Something that was done to a cluster. ``with`` or ``async with`` heals it at the end."""
+    """An injected fault. ``with`` or ``async with`` heals it on exit."""
 
     def __init__(self, cluster: "Cluster") -> None:
         self._cluster = cluster
@@ -60,21 +60,21 @@ class Fault:
 
 
 class Cluster:
-    """A cluster of a real database, for as long as its ``with`` lasts."""
+    """A cluster of a real database that runs for the duration of its ``with`` block."""
 
     def __init__(
         self, system: str, nodes: int = 3, load: str | Path | None = None, **settings: Any
     ) -> None:
         """``settings`` are those that ``replication settings SYSTEM`` lists.
 
-        ``load`` is a file with what the database is to hold at the beginning.
+        ``load`` is a script file that creates the initial data.
         """
         self.system = system
         self._size = nodes
         self._load = load
         self._settings: Mapping[str, Any] = settings
         self._kept: Kept | None = None
-        self._name = ""  # of the database in it, where there are several
+        self._name = ""  # database name, if the system has several databases
 
     def __enter__(self) -> "Cluster":
         self.start()
@@ -91,7 +91,7 @@ class Cluster:
         self.stop()
 
     def start(self) -> None:
-        """Start it; return when it serves."""
+        """Start the cluster; return when it serves."""
         from replication.engines import kept
 
         if self._kept is not None:
@@ -104,7 +104,7 @@ class Cluster:
             raise
 
     def stop(self) -> None:
-        """End it, and whatever it has stored."""
+        """Stop the cluster and delete its data."""
         from replication.engines import kept
 
         if self._kept is not None:
@@ -123,18 +123,18 @@ class Cluster:
         return self._kept
 
     def renew(self, load: str | Path | None = None) -> None:
-        """Heal it and forget everything that is stored, as for the next test."""
+        """Heal all faults and delete all data, for example before the next test."""
         try:
             script = "" if load is None else Path(load).read_text()
         except OSError as error:
             raise ConfigError([f"load: {load}: {error.strerror}"]) from None
         self._name = self._ask("renew", script=script)
 
-    # Where it is.
+    # Addresses.
 
     @property
     def url(self) -> str:
-        """The address of the leader, whoever that is: a new connection goes there."""
+        """An address that routes each new connection to the current leader."""
         return self._up.url(name=self._name)
 
     def url_of(self, node: str) -> str:
@@ -149,7 +149,7 @@ class Cluster:
     @property
     def nodes(self) -> list[str]:
         """The names of the nodes."""
-        return [each for each in self._up.hosts if each != LEADER]
+        return [name for name in self._up.hosts if name != LEADER]
 
     @property
     def hosts(self) -> list[tuple[str, int]]:
@@ -165,38 +165,38 @@ class Cluster:
 
     @property
     def database(self) -> str:
-        """The name of the database in it, "" where there is only one."""
+        """The database name, or "" if the system has only one database."""
         return self._name
 
     @property
     def leader(self) -> str:
-        """The name of the node that leads, "" if none does."""
+        """The name of the leader, or "" if there is none."""
         return str(self._ask("leader"))
 
     @property
     def follower(self) -> str:
-        """The name of a node that doesn't lead."""
+        """The name of a node other than the leader."""
         leader = self.leader
         return next(node for node in reversed(self.nodes) if node != leader)
 
-    # What befalls it.
+    # Faults.
 
     def kill(self, *nodes: str, at: str = "") -> Fault:
-        """End nodes with SIGKILL, by default the leader.
+        """Kill nodes with SIGKILL, by default the leader.
 
-        With ``at``, a node is killed right after it has done something: the first request in which
-        this text stands, such as "COMMIT". The program gets no answer to that.
+        With ``at``, a node is killed right after it has executed the first request that contains
+        this text, such as "COMMIT". The application gets no response to that request.
         """
         return self._strike("kill", nodes, at=at)
 
     def pause(self, *nodes: str) -> Fault:
-        """Let nodes stand still, by default the leader; their connections stay open."""
+        """Suspend nodes, by default the leader; their connections stay open."""
         return self._strike("pause", nodes)
 
     def cut(self, *nodes: str) -> Fault:
-        """Cut nodes off from the others, by default the leader; programs still reach all.
+        """Partition nodes, by default the leader, from the others; applications still reach all.
 
-        ``cut("clients")`` cuts programs off from all nodes instead.
+        ``cut("clients")`` isolates applications from all nodes instead.
         """
         return self._strike("cut", nodes)
 
@@ -205,13 +205,13 @@ class Cluster:
         return Fault(self)
 
     def heal(self) -> None:
-        """Undo all faults; return when everybody serves. A dead leader is replaced first."""
+        """Heal all faults; return when all nodes serve. A dead leader is replaced first."""
         self._ask("heal")
 
     @property
     def timeline(self) -> str:
-        """What happened since the start or the last ``renew``, and what the program did then."""
+        """Cluster events and application activity since the start or the last ``renew``."""
         try:
             return "\n".join(self._ask("told"))
-        except ReplicationError as error:  # that it is gone is what happened
+        except ReplicationError as error:  # the cluster is gone, so report that instead
             return str(error)

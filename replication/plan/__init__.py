@@ -1,11 +1,11 @@
-"""From a scenario file to a Plan: everything that can be decided before anything runs.
+"""Compiles a scenario file into a Plan: everything that can be decided before a run starts.
 
     scenario.toml ─load─▶ tables ─document─▶ Document ─check─▶ no problems ─parts─▶ Plan
 
-``load`` is the one module that reads files; the rest is pure. Every mistake in a file is gathered
-on the way (``problems``) and told at once, each with its place.
+``load`` is the one module that reads files; the rest is pure. Errors in a file are collected
+along the way (``problems``) and reported together, each with its location.
 
-While a plan is executed, ``schedule`` says when the nemesis does what, and ``resolve`` turns roles
-into nodes at the moment a fault is due. The time of a plan is nanoseconds after the start of the
+While a plan is executed, ``schedule`` lists the steps of the nemesis, and ``resolve`` turns roles
+into nodes at the moment a fault is due. Times in a plan are nanoseconds since the start of the
 load.
 """

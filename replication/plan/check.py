@@ -1,7 +1,7 @@
-"""What is wrong with a scenario beyond its form: run, machine room, workload.
+"""Semantic validation of a scenario: run, regions and workload.
 
-Checks report problems and change nothing. What passes them is compiled without further checks.
-``here`` is the problems of the table in question.
+Checks report problems and change nothing. A scenario that passes them is compiled without further
+checks. ``here`` collects problems with paths relative to the table being checked.
 """
 
 from collections.abc import Mapping
@@ -44,7 +44,7 @@ from replication.protocol import Family, level_name
 OPERATION_TIMEOUT_NS_MIN = 10_000_000
 REPLICA_KINDS = (OperationKind.GET, OperationKind.PUT, OperationKind.DELETE)
 
-# Keys of workload.keys that belong to some ways to pick one; the others belong to all.
+# Options of workload.keys that apply only to some key distributions; the others apply to all.
 _OF_PICKS = {
     "theta": (Pick.ZIPFIAN, Pick.LATEST),
     "hot_keys": (Pick.HOTSPOT,),
@@ -63,36 +63,36 @@ def check_run(document: Document, problems: Problems) -> None:
         problems.add("answer", problem)
     for index, name in enumerate(document.measures):
         if find_measure(name) is None:
-            words = f"{shown(name)} is no measure{suggest_measure(name)}"
-            problems.add(("measures", index), words)
+            message = f"{shown(name)} is no measure{suggest_measure(name)}"
+            problems.add(("measures", index), message)
     run, here = document.run, problems.at("run")
     if run.duration == 0:
         here.add("duration", '"0s" is no load at all, expected more than 0s')
     elif run.warmup >= run.duration and here.sound("warmup", "duration"):
-        words = f"expected less than run.duration = {duration_text(run.duration)}"
-        here.add("warmup", f"{duration_text(run.warmup)} leaves nothing to measure, {words}")
+        message = f"expected less than run.duration = {duration_text(run.duration)}"
+        here.add("warmup", f"{duration_text(run.warmup)} leaves nothing to measure, {message}")
     if run.operation_timeout < OPERATION_TIMEOUT_NS_MIN:
-        words = f"too short, expected {duration_text(OPERATION_TIMEOUT_NS_MIN)} or more"
-        here.add("operation_timeout", f"{duration_text(run.operation_timeout)} is {words}")
+        message = f"too short, expected {duration_text(OPERATION_TIMEOUT_NS_MIN)} or more"
+        here.add("operation_timeout", f"{duration_text(run.operation_timeout)} is {message}")
 
 
 def check_room(document: Document, problems: Problems) -> None:
-    """Check where the nodes are."""
+    """Check that the round trip between every pair of the cluster's regions is known."""
     cluster = document.cluster
     for one, other in unknown_pairs(cluster.regions, round_trips(cluster.round_trips)):
         unknown = other if region_called(one) else one
         meant = closest_region(unknown, regions())
         hint = f'; did you mean "{meant}"?' if meant else ""
-        words = (
+        message = (
             f"there is none between {one} and {other}; expected for example "
             f'{{ {one} = {{ {other} = "80ms" }} }}, or a region that is known'
             f" ({', '.join(regions())}){hint}"
         )
-        problems.add(("cluster", "round_trips"), words)
+        problems.add(("cluster", "round_trips"), message)
 
 
 def check_workload(document: Document, problems: Problems, backends: Backends) -> None:
-    """Check ``[workload]``: what the clients do, where they are and what they ask for."""
+    """Check ``[workload]``: operations, client placement and consistency levels."""
     workload, here, nodes = document.workload, problems.at("workload"), nodes_of(document)
     if workload.kind is WorkloadKind.EXPLICIT:
         _explicit(document, here)
@@ -107,19 +107,21 @@ def check_workload(document: Document, problems: Problems, backends: Backends) -
             if node not in nodes:
                 here.add(("placement", index), f'"{node}" is no node, expected n1 to {nodes[-1]}')
     running = {
-        family: each for family, each in backends.items() if document.run.side in (None, family)
+        family: backend
+        for family, backend in backends.items()
+        if document.run.side in (None, family)
     }
     for family, chosen in running.items():
         for kind, level in getattr(workload.consistency, family.value).items():
             _level(kind, level, chosen, here.at("consistency", family.value))
     _replicas(document, here.at("replicas"), running.get(Family.LEADERLESS))
     for family in updates_applied(document):
-        way = here.at("update", family.value)
+        update_problems = here.at("update", family.value)
         if UPDATES[workload.kind] not in (Update.COUNT, Update.ADD):
-            way.add((), '"type" belongs to kind = "counter" and "set" only')
+            update_problems.add((), '"type" belongs to kind = "counter" and "set" only')
         if family in running and not running[family].promises.counters_and_sets:
             name = backends[family].backend.name
-            way.add((), f'"type": {name} with these settings has no counters and sets')
+            update_problems.add((), f'"type": {name} with these settings has no counters and sets')
 
 
 def _register(document: Document, here: Problems) -> None:
@@ -128,49 +130,51 @@ def _register(document: Document, here: Problems) -> None:
         here.add("operation", 'listed operations belong to kind = "explicit" only')
     _mix(workload, here.at("mix"))
     if workload.kind is WorkloadKind.YCSB_E:
-        words = "YCSB E scans ranges of keys, which the storage API does not offer, expected A to F"
-        here.add("kind", f"{words} without E")
+        message = (
+            "YCSB E scans ranges of keys, which the storage API does not offer, expected A to F"
+        )
+        here.add("kind", f"{message} without E")
     if workload.kind not in UPDATES and "update" in workload.model_fields_set:
         here.add("update", f"belongs to kind = {one_of(UPDATES)} only")
     pick = key_choice(document).pick
     for key, picks in _OF_PICKS.items():
         if pick not in picks and key in workload.keys.model_fields_set:
             here.add(("keys", key), f"belongs to pick = {one_of(picks)} only")
-    times = here.at("arrival")
+    arrival_problems = here.at("arrival")
     if arrival is None or arrival.kind is None:
-        if times.sound("kind"):
+        if arrival_problems.sound("kind"):
             expected = '{ kind = "open", rate = "400/s" } or { kind = "closed" }'
-            times.add((), f"missing, expected {expected}")
+            arrival_problems.add((), f"missing, expected {expected}")
     elif arrival.kind == "closed":
         for key in ("rate", "spacing"):
             if key in arrival.model_fields_set:
-                times.add(key, 'belongs to kind = "open" only')
+                arrival_problems.add(key, 'belongs to kind = "open" only')
     else:
         if arrival.think is not None and workload.kind not in UPDATES:
-            words = 'belongs to kind = "closed", or to a workload that writes what it has read'
-            times.add("think", words)
+            message = 'belongs to kind = "closed", or to a workload that writes what it has read'
+            arrival_problems.add("think", message)
         if arrival.rate is None:
-            times.missing("rate", 'the rate of all clients, such as "400/s"')
+            arrival_problems.missing("rate", 'the rate of all clients, such as "400/s"')
         elif here.sound() and here.top.sound("run"):
             _size(document, here)
 
 
-OPERATIONS_MAX = 5_000_000  # of a run: a history of them takes about 3 GB while it is analysed
+OPERATIONS_MAX = 5_000_000  # per run; analysing a history of this size takes about 3 GB
 VALUES_BYTES_MAX = 1_000_000_000  # read and written in a run; each node may keep a copy of its part
 
 
 def _size(document: Document, here: Problems) -> None:
-    """Refuse a load that this machine could not hold."""
+    """Reject a workload that is too large for one machine's memory."""
     workload = document.workload
     assert workload.arrival is not None
     operations = int((workload.arrival.rate or 0) * document.run.duration / NANOSECONDS["s"])
     if operations > OPERATIONS_MAX:
-        words = f"{operations:,} operations in run.duration, expected at most {OPERATIONS_MAX:,}"
-        here.add(("arrival", "rate"), words)
+        message = f"{operations:,} operations in run.duration, expected at most {OPERATIONS_MAX:,}"
+        here.add(("arrival", "rate"), message)
     written = operations * workload.value_bytes
     if written > VALUES_BYTES_MAX:
-        words = f"{written / 1e9:,.1f} GB of values in all, expected at most 1 GB"
-        here.add("value_bytes", words)
+        message = f"{written / 1e9:,.1f} GB of values in all, expected at most 1 GB"
+        here.add("value_bytes", message)
 
 
 def _preload(document: Document, here: Problems) -> None:
@@ -244,26 +248,26 @@ def _level(kind: str, level: str, chosen: Chosen, here: Problems) -> None:
     if kind not in [*OperationKind]:
         here.add(kind, unknown_key(kind, [*OperationKind]))
         return
-    wrong_way = ["any"] if kind == OperationKind.GET else ["lease", "local"]
+    inapplicable = ["any"] if kind == OperationKind.GET else ["lease", "local"]
     if kind == OperationKind.COMPARE_AND_SET:
-        wrong_way.append(LOCAL_QUORUM)  # Paxos needs a majority of all replicas
+        inapplicable.append(LOCAL_QUORUM)  # Paxos needs a majority of all replicas
     offered = sorted(map(level_name, chosen.backend.consistencies))
-    fitting = [each for each in offered if each not in wrong_way]
-    if level not in fitting:
-        expected = f"expected {one_of(fitting)}" if fitting else "leave it out"
+    allowed = [name for name in offered if name not in inapplicable]
+    if level not in allowed:
+        expected = f"expected {one_of(allowed)}" if allowed else "leave it out"
         offers = f"{chosen.backend.name} offers a {kind}"
         here.add(kind, f'"{level}" is no level that {offers}, {expected}')
 
 
 def _replicas(document: Document, here: Problems, chosen: Chosen | None) -> None:
     n = 0 if chosen is None else chosen.promises.n
-    replicas_max, words = (n, f"n = {n}") if n else (document.cluster.nodes,) * 2
+    replicas_max, limit = (n, f"n = {n}") if n else (document.cluster.nodes,) * 2
     levels = document.workload.consistency.leaderless
     for kind, count in document.workload.replicas.items():
         if kind not in REPLICA_KINDS:
             here.add(kind, unknown_key(kind, REPLICA_KINDS))
         elif not 1 <= count <= replicas_max and chosen is not None:
-            here.add(kind, f"{count} is out of range, expected 1 to {words}")
+            here.add(kind, f"{count} is out of range, expected 1 to {limit}")
         elif kind in levels:
             both = f"this and workload.consistency.leaderless.{kind} = {shown(levels[kind])}"
             here.add(kind, f"both {both} are set, expected one of them")

@@ -1,4 +1,4 @@
-"""What is wrong with the faults of a scenario, and with their targets."""
+"""Validates the faults of a scenario and their targets."""
 
 from collections.abc import Iterator, Sequence
 
@@ -29,16 +29,16 @@ from replication.protocol import Family
 # The shapes of partitions that need a target.
 _NEED_TARGET = (PartitionShape.ISOLATE, PartitionShape.ONE_WAY)
 _MAY_HAVE_TARGET = (*_NEED_TARGET, PartitionShape.MINORITY_WITH_LEADER, PartitionShape.BRIDGE)
-# Those with a single node as target.
+# The shapes whose target is a single node.
 _ONE_NODE = (PartitionShape.MINORITY_WITH_LEADER, PartitionShape.BRIDGE)
 _OF_THREE_NODES = (*_ONE_NODE, PartitionShape.MAJORITIES_RING)
 
 
 def _check_targets(document: Document, problems: Problems) -> None:
-    """Check ``target`` and ``side`` of every fault, in order of time, as members come and go."""
+    """Check ``target`` and ``side`` of every fault in time order, tracking membership changes."""
     spares, joining = spares_of(document), spares_that_join(document)
     members, away = set(nodes_of(document)), set[str]()
-    for index, fault in sorted(enumerate(document.fault), key=lambda each: each[1].at or 0):
+    for index, fault in sorted(enumerate(document.fault), key=lambda indexed: indexed[1].at or 0):
         here, kind, spare = problems.at("fault", index), fault.kind, joining.get(id(fault))
         if kind is None or not here.sound("kind", "target"):
             continue
@@ -46,8 +46,8 @@ def _check_targets(document: Document, problems: Problems) -> None:
             here.add("side", "a leaderless cluster has no leadership to transfer")
         if fault.side is not None and isinstance(fault.target, TargetTable):
             here.add("target", f"expected one target, the fault is for the {fault.side} side only")
-        comes = kind in (FaultKind.JOIN, FaultKind.REPLACE)
-        if comes and problems.sound(("cluster", "spares"), ("cluster", "nodes")):
+        adds_node = kind in (FaultKind.JOIN, FaultKind.REPLACE)
+        if adds_node and problems.sound(("cluster", "spares"), ("cluster", "nodes")):
             if not spares:
                 here.add("kind", f'"{kind}" needs a spare node, cluster.spares is 0')
             elif spare is None:
@@ -56,8 +56,8 @@ def _check_targets(document: Document, problems: Problems) -> None:
                 here.add("target", f"expected a spare node, {_range(spares)}")
             elif kind is FaultKind.JOIN and spare in members:
                 here.add("target", f"{spare} joins twice")
-        named = [] if kind is FaultKind.JOIN else [*_expressions(fault, document, here)]
-        for text, place in named:
+        expressions = [] if kind is FaultKind.JOIN else [*_expressions(fault, document, here)]
+        for text, place in expressions:
             target = parse_target(text)
             _check_target(text, target, fault, document, place)
             if target.role is Role.NAMED and place.sound() and problems.sound(("cluster", "nodes")):
@@ -65,14 +65,14 @@ def _check_targets(document: Document, problems: Problems) -> None:
                 _check_regions(target, fault, sorted(members - away), document, place)
             if kind in (FaultKind.LEAVE, FaultKind.REPLACE) and target.role is Role.NAMED:
                 away.update(expand_regions(target.arguments, _placement(document), sorted(members)))
-        if comes and spare is not None:
+        if adds_node and spare is not None:
             members.add(spare)
 
 
 def _expressions(
     fault: FaultTable, document: Document, here: Problems
 ) -> Iterator[tuple[str, Problems]]:
-    """Yield every target expression with its place; report missing and superfluous ones."""
+    """Yield every target expression with its location; report missing and superfluous ones."""
     place, shape = here.at("target"), shape_of(fault)
     if fault.target is None:
         of_links = fault.kind is FaultKind.PARTITION and shape not in _NEED_TARGET
@@ -112,12 +112,12 @@ def _check_target(
     if target.key is not None and here.top.sound(("workload",)):
         keys = keys_of(document)
         if target.key not in keys:
-            words = f"no key of the workload, expected {keys[0]} to {keys[-1]}"
-            here.add((), f'"{target.key}" is {words}')
+            message = f"no key of the workload, expected {keys[0]} to {keys[-1]}"
+            here.add((), f'"{target.key}" is {message}')
     clients = [name for name in target.arguments if name in clients_of(document)]
     if target.role is Role.NAMED and clients and kind not in CLIENT_LINK_FAULTS:
-        words = f"is a client, which belongs to kind = {one_of(CLIENT_LINK_FAULTS)}"
-        here.add((), f'"{clients[0]}" {words}')
+        message = f"is a client, which belongs to kind = {one_of(CLIENT_LINK_FAULTS)}"
+        here.add((), f'"{clients[0]}" {message}')
 
 
 def _check_presence(
@@ -191,7 +191,7 @@ def _range(nodes: tuple[str, ...]) -> str:
     return nodes[0] if len(nodes) == 1 else f"{nodes[0]} to {nodes[-1]}"
 
 
-_END = ("for", "until")  # of all that is not over at once
+_END = ("for", "until")  # keys of every fault that is not momentary
 
 
 def check_faults(document: Document, problems: Problems) -> None:
@@ -221,8 +221,8 @@ def _check_times(fault: FaultTable, document: Document, here: Problems) -> None:
         return
     known_end = here.top.sound(("run", "duration"))
     if known_end and at_ns >= end_ns:
-        words = f"not within the load, expected less than run.duration = {duration_text(end_ns)}"
-        here.add("at", f"{duration_text(at_ns)} is {words}")
+        message = f"not within the load, expected less than run.duration = {duration_text(end_ns)}"
+        here.add("at", f"{duration_text(at_ns)} is {message}")
         return
     if fault.kind is not None and fault.kind.is_momentary:
         return
@@ -235,11 +235,11 @@ def _check_times(fault: FaultTable, document: Document, here: Problems) -> None:
     if until_ns <= at_ns and end_key == "until":
         here.add("until", f"{until} is not after at = {duration_text(at_ns)}")
     elif known_end and until_ns > end_ns:
-        words = f"after the end of the load (run.duration = {duration_text(end_ns)})"
-        here.add(end_key, f"ends at {until}, {words}; leave out for and until to heal it then")
+        message = f"after the end of the load (run.duration = {duration_text(end_ns)})"
+        here.add(end_key, f"ends at {until}, {message}; leave out for and until to heal it then")
     elif until_ns <= warmup_ns and here.top.sound(("run", "warmup")):
-        words = f"which no measure counts (run.warmup = {duration_text(warmup_ns)})"
-        here.add(end_key, f"ends at {until}, within the warm-up, {words}")
+        message = f"which no measure counts (run.warmup = {duration_text(warmup_ns)})"
+        here.add(end_key, f"ends at {until}, within the warm-up, {message}")
 
 
 def _keys_of(kind: FaultKind) -> tuple[str, ...]:
@@ -251,11 +251,11 @@ def _check_keys(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
         key = name.rstrip("_")
         if key in _keys_of(kind):
             continue
-        owners = [each for each in FaultKind if key in _keys_of(each)]
-        words = f"belongs to kind = {one_of(owners)}, not to {kind}"
+        owners = [other for other in FaultKind if key in _keys_of(other)]
+        message = f"belongs to kind = {one_of(owners)}, not to {kind}"
         if kind is FaultKind.RESTART and key in _END:
-            words = 'a restarted node comes back at once; to keep it down write kind = "stop"'
-        here.add(key, words)
+            message = 'a restarted node comes back at once; to keep it down write kind = "stop"'
+        here.add(key, message)
 
 
 def _check_effect(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
@@ -330,6 +330,6 @@ def _check_sides(sides: list[list[str]] | None, document: Document, here: Proble
             else:
                 known = f"a node (n1 to {nodes[-1]}) nor a client (c1 to {clients[-1]})"
                 here.add(index, f'"{name}" is neither {known}')
-    # All that are not listed form one more side.
+    # Unlisted nodes form one more side.
     if len(sides) == 1 and set(nodes) <= set(seen) and here.sound():
         here.add((), "all nodes are on one side, expected two sides")

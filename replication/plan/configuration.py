@@ -1,4 +1,4 @@
-"""The configuration of a side in one short string, for column heads."""
+"""Summarises the configuration of a side in one short string, for column headings."""
 
 from collections.abc import Iterator
 

@@ -1,4 +1,4 @@
-"""A plan in words: what exactly a run will do."""
+"""Describes a plan in sentences: exactly what a run will do."""
 
 from collections import Counter
 from collections.abc import Mapping
@@ -42,16 +42,19 @@ from replication.protocol import Family
 
 
 def describe(plan: Plan) -> list[str]:
-    """Return the plan as sentences: the clusters, the work, every fault, what is expected."""
+    """Return the plan as sentences: the clusters, the workload, the faults, the expectations."""
     sentences = [
         plan.question,
         _cluster(plan),
         _regions(plan),
-        *(f"{each.capitalize()} side: {_backend(plan.backends[each])}." for each in plan.families),
+        *(
+            f"{family.capitalize()} side: {_backend(plan.backends[family])}."
+            for family in plan.families
+        ),
         _clients(plan),
         _preload(plan),
         *_workload(plan),
-        *(_levels(plan, each) for each in plan.families),
+        *(_levels(plan, family) for family in plan.families),
         *(_fault(fault, plan.placement) for fault in plan.faults),
         *_warnings(plan),
         plan.remark,
@@ -59,11 +62,11 @@ def describe(plan: Plan) -> list[str]:
         f"replicas have up to {duration_text(plan.timing.settle_ns)} to become equal, and every "
         "key is read back.",
         *(
-            f"Expected of the {each.side} side: {expectation_words(each)}."
-            for each in plan.expectations
+            f"Expected of the {expectation.side} side: {expectation_words(expectation)}."
+            for expectation in plan.expectations
         ),
     ]
-    return [each for each in sentences if each]
+    return [sentence for sentence in sentences if sentence]
 
 
 def _cluster(plan: Plan) -> str:
@@ -84,7 +87,7 @@ def _regions(plan: Plan) -> str:
         return ""
     region = places(plan.regions, plan.nodes, {})
     named = list(dict.fromkeys(region.values()))
-    homes = [f"{each} ({', '.join(n for n in plan.nodes if region[n] == each)})" for each in named]
+    homes = [f"{name} ({', '.join(n for n in plan.nodes if region[n] == name)})" for name in named]
     trips = [
         f"{one} to {other} {duration_text(plan.round_trips[one, other])}"
         for one, other in combinations(named, 2)
@@ -96,7 +99,7 @@ def _regions(plan: Plan) -> str:
 def _backend(choice: BackendChoice) -> str:
     default = type(choice.settings)()
     changed = []
-    for name in (each.name for each in fields(choice.settings)):
+    for name in (setting.name for setting in fields(choice.settings)):
         value = getattr(choice.settings, name)
         if value != getattr(default, name):
             is_duration = name.endswith("_ns") and isinstance(value, int)
@@ -113,8 +116,10 @@ _ROUTES = {
 
 
 def _clients(plan: Plan) -> str:
-    beside = Counter(client.home for client in plan.clients)
-    places = ", ".join(f"{beside[node]} beside {node}" for node in plan.nodes if beside[node])
+    clients_at = Counter(client.home for client in plan.clients)
+    places = ", ".join(
+        f"{clients_at[node]} beside {node}" for node in plan.nodes if clients_at[node]
+    )
     route = _ROUTES[plan.clients[0].route]
     return f"{_count(len(plan.clients), 'client')}: {places}. They {route}."
 
@@ -127,25 +132,25 @@ def _preload(plan: Plan) -> str:
 
 
 def _workload(plan: Plan) -> list[str]:
-    work = plan.workload
+    workload = plan.workload
     load = f"For {duration_text(plan.timing.duration_ns)}"
     if plan.timing.warmup_ns:
         load += f" (the first {duration_text(plan.timing.warmup_ns)} not measured)"
-    if isinstance(work, ExplicitWorkload):
-        return [f"{load} they do the {_count(len(work.listed), 'operation')} of the scenario."]
-    match work.arrival:
+    if isinstance(workload, ExplicitWorkload):
+        return [f"{load} they do the {_count(len(workload.listed), 'operation')} of the scenario."]
+    match workload.arrival:
         case OpenArrival(rate_per_s=rate, spacing=spacing):
             gaps = "at random times (Poisson)" if spacing is Spacing.POISSON else "evenly spaced"
             load += f" they start {rate:g} operations/s in total, {gaps}"
         case ClosedArrival(think_ns=think_ns):
             pause = f"{duration_text(think_ns)} after" if think_ns else "as soon as"
             load += f" each starts an operation {pause} its last one has ended"
-    if work.update is not None:
-        updates = dict(work.mix).get(OperationKind.PUT, 0.0)
-        mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {work.update.value}"
-        return [f"{load}: {mix} on {_keys(work.keys)}.", _updates(plan, work.update)]
-    mix = ", ".join(f"{share * 100:g}% {kind}" for kind, share in work.mix)
-    return [f"{load}: {mix} on {_keys(work.keys)}.", _writes(work)]
+    if workload.update is not None:
+        updates = dict(workload.mix).get(OperationKind.PUT, 0.0)
+        mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {workload.update.value}"
+        return [f"{load}: {mix} on {_keys(workload.keys)}.", _updates(plan, workload.update)]
+    mix = ", ".join(f"{share * 100:g}% {kind}" for kind, share in workload.mix)
+    return [f"{load}: {mix} on {_keys(workload.keys)}.", _writes(workload)]
 
 
 def _keys(keys: Keys) -> str:
@@ -185,14 +190,14 @@ def _updates(plan: Plan, update: Update) -> str:
         OperationKind.PUT: "a put with the context of the read",
         OperationKind.COMPARE_AND_SET: "a compare-and-set, which fails if the key has changed",
     }
-    found = {each: ways[plan.update_kinds.get(each, OperationKind.PUT)] for each in Family}
-    for each in plan.held_open:
-        found[each] = "a write in the transaction of the read, which the database keeps open,"
-    for each in plan.updates_applied:
-        found[each] = "an update that the replicas merge, without the read,"
-    sides = " and ".join(f"{way} on the {family} side" for family, way in found.items())
-    if found[Family.LEADER] == found[Family.LEADERLESS]:
-        sides = found[Family.LEADER]
+    methods = {family: ways[plan.update_kinds.get(family, OperationKind.PUT)] for family in Family}
+    for family in plan.held_open:
+        methods[family] = "a write in the transaction of the read, which the database keeps open,"
+    for family in plan.updates_applied:
+        methods[family] = "an update that the replicas merge, without the read,"
+    sides = " and ".join(f"{way} on the {family} side" for family, way in methods.items())
+    if methods[Family.LEADER] == methods[Family.LEADERLESS]:
+        sides = methods[Family.LEADER]
     think_ns = plan.clients[0].think_ns
     pause = f", {duration_text(think_ns)} later," if think_ns else ""
     return f"To {update.value} means to read the key and{pause} {what}: {sides}."
@@ -225,10 +230,10 @@ def _fault(fault: PlannedFault, placement: Mapping[str, str]) -> str:
 
 def _act(fault: PlannedFault, placement: Mapping[str, str]) -> str:
     end = "when the load ends" if fault.until_ns is None else f"at {duration_text(fault.until_ns)}"
-    text = next(iter(fault.targets.values()))  # the other side's, if it differs, is told later
+    text = next(iter(fault.targets.values()))  # the other side's, if it differs, is added later
     of_leader = parse_target(text).key is not None and Family.LEADER in fault.targets
     whom, it = "the leader" if of_leader else _target(text), "them" if _is_plural(text) else "it"
-    everybody = text == ALL
+    targets_all = text == ALL
     names = parse_target(text).arguments if parse_target(text).role is Role.NAMED else ()
     regions = [name for name in names if is_region(name, placement)]
     endpoints = [name for name in names if name not in regions]
@@ -239,18 +244,18 @@ def _act(fault: PlannedFault, placement: Mapping[str, str]) -> str:
         assert fault.shape is not None, "a partition has one"
         way = fault.direction if fault.shape is PartitionShape.ONE_WAY else fault.shape
         sides = " | ".join(", ".join(side) for side in fault.sides)
-        cut = _CUTS[way].format(whom="one node in the middle" if everybody else whom, sides=sides)
+        cut = _CUTS[way].format(whom="one node in the middle" if targets_all else whom, sides=sides)
         return f"{cut}, clients with their node; heal {end}"
     if fault.kind.is_of_links:
         links = f"every link of {whom} to {link_ends(parse_target(text).arguments)}"
-        links = "every link between nodes" if everybody else links
+        links = "every link between nodes" if targets_all else links
         links = region_links_text(regions, endpoints) if regions else links
         return f"{effect_words(fault)} on {links}; stop that {end}"
-    deed = deed_words(fault, "" if fault.kind is FaultKind.TRANSFER and everybody else whom)
-    words = fault.kind.form.course
+    action = deed_words(fault, "" if fault.kind is FaultKind.TRANSFER and targets_all else whom)
+    template = fault.kind.form.course
     if fault.disk is not None and fault.takes_down:
-        words = "{deed}; start {it} again {end}"
-    return words.format(whom=whom, it=it, end=end, deed=deed)
+        template = "{deed}; start {it} again {end}"
+    return template.format(whom=whom, it=it, end=end, deed=action)
 
 
 def _other_side(fault: PlannedFault) -> str:
@@ -291,7 +296,7 @@ def _target(text: str) -> str:
 
 def _warnings(plan: Plan) -> list[str]:
     sizes = {Role.ALL: len(plan.nodes), Role.MINORITY: (len(plan.nodes) - 1) // 2}
-    warnings = [f"Careful: {each}" for each in plan.cautions]
+    warnings = [f"Careful: {caution}" for caution in plan.cautions]
     for fault in plan.faults:
         if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
             continue
@@ -307,13 +312,15 @@ def _warnings(plan: Plan) -> list[str]:
 
 
 def expectation_words(expectation: Expectation) -> str:
-    """Return what is expected: "linearizability is valid"."""
+    """Describe an expectation: "linearizability is valid"."""
     if expectation.check is not None:
         return f"{expectation.check} is {expectation.verdict}"
     above, below, equals = expectation.above, expectation.below, expectation.equals
     bounds = {"above": above, "below": below, "equal to": equals}
     measure = expectation.measure or ""
-    texts = [f"{word} {_bound(measure, each)}" for word, each in bounds.items() if each is not None]
+    texts = [
+        f"{word} {_bound(measure, bound)}" for word, bound in bounds.items() if bound is not None
+    ]
     return f"{measure_words(measure)} is {' and '.join(texts)}"
 
 

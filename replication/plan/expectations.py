@@ -1,4 +1,4 @@
-"""What a scenario expects: read, and what is wrong with it."""
+"""Reads and validates the ``[[expect]]`` tables of a scenario."""
 
 from collections.abc import Callable, Collection, Iterator
 from typing import Any
@@ -32,8 +32,8 @@ def read_expectations(
     known_checks: Collection[str] | None,
     measure_problem: Callable[[str], str | None] | None,
 ) -> tuple[Expectation, ...]:
-    """Return the expectations that apply, one for each side; report what is wrong with any."""
-    found: list[Expectation] = []
+    """Return the expectations that apply, one per side; report errors in all of them."""
+    expectations: list[Expectation] = []
     for index, table in enumerate(document.expect):
         here = problems.at("expect", index)
         if not here.sound():
@@ -58,22 +58,22 @@ def read_expectations(
                 here.add((), "the measure has no bound, expected below, above or equals")
             if "equals" in given and len(given) > 1:
                 here.add("equals", "goes with neither below nor above")
-            wrong = measure_problem(table.measure) if measure_problem else None
-            if wrong is not None:
-                here.add("measure", wrong)
+            error = measure_problem(table.measure) if measure_problem else None
+            if error is not None:
+                here.add("measure", error)
         if applies and here.sound():
             verdict = (table.verdict or "valid") if table.check is not None else None
             place = path_text(("expect", index))
-            found += [
+            expectations += [
                 Expectation(place, side, table.check, verdict, table.measure, **bounds)
                 for side in Family
                 if table.side in (side, "both")
             ]
-    return tuple(found)
+    return tuple(expectations)
 
 
 def _bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
-    """Yield the bounds as numbers; durations and percentages get the unit of the measure."""
+    """Yield the bounds as numbers; durations and percentages get the unit of the metric."""
     for name in _BOUNDS:
         value: Bound | None = getattr(table, name)
         if isinstance(value, str) and is_fraction(table.measure or ""):
@@ -97,9 +97,10 @@ def _bounds(table: ExpectTable, here: Problems) -> Iterator[tuple[str, float]]:
 
 
 def _is_bare_duration(measure: str, value: float) -> bool:
-    """Return whether a bound of a measure that is called by its name lacks its unit.
+    """Return whether the bound of a duration metric, given by name, lacks its unit.
 
-    From a millisecond on it may be meant in nanoseconds, as the path of the measure has them.
+    A bare number of at least 1,000,000 (1 ms) is accepted as nanoseconds, the unit of the metric's
+    path.
     """
     return measure_path(measure) != measure and unit_ns(measure) == 1 and value < NANOSECONDS["ms"]
 
@@ -123,7 +124,7 @@ def _applies(when: WhenTable, document: Document, here: Problems, backends: Back
 
 
 def _has(found: Any, wanted: Any) -> bool:
-    """Return whether a value is as wanted; of a table only what is set in ``wanted`` counts."""
+    """Return whether ``found`` matches ``wanted``; in tables, only keys set in ``wanted`` count."""
     if not isinstance(found, Section) or not isinstance(wanted, Section):
         return bool(found == wanted)
     names = wanted.model_fields_set

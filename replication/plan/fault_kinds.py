@@ -1,6 +1,7 @@
-"""The kinds of faults: all that is known of one before it is done.
+"""The kinds of faults and their static properties.
 
-A new kind is a member and a form here, and its course in ``replication.runner.faults``.
+To add a kind, add a ``FaultKind`` member and a ``Form`` here, and its handler in
+``replication.runner.faults``.
 """
 
 from collections.abc import Mapping
@@ -32,7 +33,7 @@ class FaultKind(StrEnum):
 
     @property
     def form(self) -> "Form":
-        """What is known of it."""
+        """The static properties of this kind."""
         return FORMS[self]
 
     @property
@@ -47,7 +48,7 @@ class FaultKind(StrEnum):
 
     @property
     def is_momentary(self) -> bool:
-        """Whether it is over at once, with nothing left to heal."""
+        """Whether it has no duration, so that it needs no healing."""
         return self is FaultKind.RESTART or self.is_command
 
 
@@ -56,7 +57,7 @@ CLIENT_LINK_FAULTS: Final = (FaultKind.DELAY, FaultKind.JITTER, FaultKind.LOSS)
 
 
 class Strikes(Enum):
-    """What a fault is done to."""
+    """The part of the system that a fault affects."""
 
     NODES = "nodes"
     LINKS = "links"  # messages on the links of the target
@@ -65,16 +66,16 @@ class Strikes(Enum):
 
 @dataclass(frozen=True, slots=True)
 class Form:
-    """One kind of fault, in a scenario file and in words."""
+    """The properties of one kind of fault: scenario keys, descriptions and supported systems."""
 
-    about: str  # what happens, for the manual
+    about: str  # description for the manual
     strikes: Strikes = Strikes.NODES
     keys: tuple[str, ...] = ()  # in a scenario, besides those of every fault
-    expected: str = ""  # where it does nothing without the first key: what that has to be
-    deed: str = "{kind} {whom}"  # also with {delay} and {spare}
-    course: str = "{deed}"  # how it begins and ends, also with {whom}, {it} and {end}
-    on_databases: bool = False  # whether it can be done to a real database of ours
-    commands: tuple[str, ...] = ()  # that do it to a cluster of somebody else
+    expected: str = ""  # if the first key is required: its expected value, for error messages
+    deed: str = "{kind} {whom}"  # template for the action; may also use {delay} and {spare}
+    course: str = "{deed}"  # template for injection and healing; may also use {whom}, {it}, {end}
+    on_databases: bool = False  # whether real databases that this tool starts support it
+    commands: tuple[str, ...] = ()  # the commands that an attached cluster needs for it
 
 
 FORMS: Final[Mapping[FaultKind, Form]] = {

@@ -1,8 +1,8 @@
-"""The faults of a plan: when each is due, which nodes it hits, and its links, all in words too.
+"""Schedules the faults of a plan, resolves them to nodes and links, and describes them.
 
-Roles such as "leader" or "random" become nodes at the moment a fault is due, by what the cluster
-looks like then. The side that runs second gets the same nodes as the first, unless the scenario has
-a target for each side.
+Roles such as "leader" or "random" are resolved from the cluster's state at the moment a fault is
+due. The side that runs second uses the same nodes as the first, unless the scenario has a target
+for each side.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -36,7 +36,7 @@ NAMES_SHOWN_MAX = 8
 Side: TypeAlias = tuple[str, ...]
 
 
-# What a partition does, as in ``ResolvedFault``: the nodes that are cut off, sides, links, words.
+# A resolved partition, as in ``ResolvedFault``: isolated nodes, sides, link rules, description.
 Partition: TypeAlias = tuple[tuple[NodeId, ...], tuple[Side, ...], tuple[LinkRule, ...], str]
 
 
@@ -47,10 +47,10 @@ def isolated(
     direction: Direction | None = None,
     clients: Sequence[str] = (),
 ) -> Partition:
-    """Cut ``nodes`` off from all others, in both directions or in one.
+    """Partition ``nodes`` from all others, in both directions or in one.
 
-    ``roles`` has the names of some of them for sentences, such as "the leader". ``clients`` are
-    isolated with them even if their home node has left the cluster.
+    ``roles`` maps some of them to a label for the description, such as "the leader". ``clients``
+    are isolated with them even if their home node has left the cluster.
     """
     sides = _sides(((*nodes, *clients),), view)
     if direction is None or len(sides) < 2:
@@ -58,16 +58,16 @@ def isolated(
     target, _ = sides
     alone, inbound = len(target) == 1, direction is Direction.INBOUND
     if inbound:
-        words = f"{'sends, and hears' if alone else 'send, and hear'} nothing from"
+        effect = f"{'sends, and hears' if alone else 'send, and hear'} nothing from"
     else:
-        words = f"{'hears, and is' if alone else 'hear, and are'} not heard by"
-    links = tuple(each for each in _between(sides, view) if (each.destination in target) is inbound)
+        effect = f"{'hears, and is' if alone else 'hear, and are'} not heard by"
+    links = tuple(link for link in _between(sides, view) if (link.destination in target) is inbound)
     one, other = (_side_words(side, view, roles) for side in sides)
-    return tuple(nodes), sides, links, f"cut one way: {one} {words} {other}"
+    return tuple(nodes), sides, links, f"cut one way: {one} {effect} {other}"
 
 
 def listed_sides(listed: Sequence[Side], view: ClusterView) -> Partition:
-    """Cut the listed sides off from each other; all other nodes form one more side."""
+    """Partition the listed sides from each other; all other nodes form one more side."""
     named = {name for side in listed for name in side}
     # A client that is listed by name stays on that side, whatever its region.
     members = (*view.nodes, *(client for client in view.clients if client not in named))
@@ -76,44 +76,44 @@ def listed_sides(listed: Sequence[Side], view: ClusterView) -> Partition:
 
 
 def bridge(node: NodeId, called: str, view: ClusterView) -> Partition:
-    """Cut the other nodes into two halves that can both reach ``node`` (Jepsen's bridge)."""
-    others = [each for each in view.nodes if each != node]
+    """Split the other nodes into two halves that can both reach ``node`` (Jepsen's bridge)."""
+    others = [other for other in view.nodes if other != node]
     half = len(others) // 2
-    everybody = _sides((tuple(others[:half]), tuple(others[half:])), view)
-    sides = tuple(side for side in everybody if node not in side)
-    words = f"{_cut_words(sides, view, {})}; {called} reaches both"
-    return _without_majority(sides, view), sides, _between(sides, view), words
+    all_sides = _sides((tuple(others[:half]), tuple(others[half:])), view)
+    sides = tuple(side for side in all_sides if node not in side)
+    description = f"{_cut_words(sides, view, {})}; {called} reaches both"
+    return _without_majority(sides, view), sides, _between(sides, view), description
 
 
 def ring(view: ClusterView) -> Partition:
-    """Let every node hear a different majority, itself included (Jepsen's majorities-ring).
+    """Let every node reach a different majority, itself included (Jepsen's majorities-ring).
 
-    A node hears its neighbours in the ring of all nodes. Clients have the links of their home node;
-    those whose home has left the cluster are not affected.
+    A node receives only from its neighbours in the ring of all nodes. Clients have the links of
+    their home node; those whose home node has left the cluster are not affected.
     """
     nodes, size = view.nodes, len(view.nodes)
     majority = size // 2 + 1
-    heard = {
-        node: {nodes[(place + step) % size] for step in range(-(majority // 2), -(-majority // 2))}
-        for place, node in enumerate(nodes)
+    senders = {
+        node: {nodes[(index + step) % size] for step in range(-(majority // 2), -(-majority // 2))}
+        for index, node in enumerate(nodes)
     }
     homes = {node: node for node in nodes}
-    homes |= {client: home for client, home in view.clients.items() if home in heard}
+    homes |= {client: home for client, home in view.clients.items() if home in senders}
     links = tuple(
         LinkRule(source, destination, loss=1.0)
         for source, destination in permutations(homes, 2)
         if not (source in view.clients and destination in view.clients)
-        and homes[source] not in heard[homes[destination]]
+        and homes[source] not in senders[homes[destination]]
     )
-    words = f"let each node hear {majority} of {size} nodes, itself included, no two the same"
-    return nodes, (), links, f"{words} (a ring of {listing(nodes)})"
+    description = f"let each node hear {majority} of {size} nodes, itself included, no two the same"
+    return nodes, (), links, f"{description} (a ring of {listing(nodes)})"
 
 
 def _sides(listed: Sequence[Side], view: ClusterView) -> tuple[Side, ...]:
     """Return the sides with every node and client on one of them, nodes first.
 
-    Nodes that are not listed form one more side. A client is on its home's side, unless a side
-    lists the client itself.
+    Nodes that are not listed form one more side. A client is on the side of its home node, unless
+    a side lists the client itself.
     """
     side_of = {name: number for number, side in enumerate(listed) for name in side}
     rest = len(listed)
@@ -121,9 +121,9 @@ def _sides(listed: Sequence[Side], view: ClusterView) -> tuple[Side, ...]:
         side_of.setdefault(node, rest)
     for client, home in view.clients.items():
         side_of.setdefault(client, side_of.get(home, rest))
-    everybody = (*view.nodes, *view.clients)
+    endpoints = (*view.nodes, *view.clients)
     sides = (
-        tuple(name for name in everybody if side_of[name] == number) for number in range(rest + 1)
+        tuple(name for name in endpoints if side_of[name] == number) for number in range(rest + 1)
     )
     return tuple(side for side in sides if side)
 
@@ -135,12 +135,12 @@ def _without_majority(sides: Sequence[Side], view: ClusterView) -> tuple[NodeId,
 
 
 def _between(sides: Sequence[Side], view: ClusterView) -> tuple[LinkRule, ...]:
-    """Return rules that cut every link between the sides, in both directions."""
+    """Return rules that drop all messages between the sides, in both directions."""
     return tuple(
         LinkRule(source, destination, loss=1.0)
         for one, other in combinations(sides, 2)
         for here, there in product(one, other)
-        if not (here in view.clients and there in view.clients)  # they do not talk to each other
+        if not (here in view.clients and there in view.clients)  # clients have no mutual links
         for source, destination in ((here, there), (there, here))
     )
 
@@ -177,7 +177,7 @@ def listing(names: Sequence[str]) -> str:
 
 
 class Role(StrEnum):
-    """What a target expression names: nodes or regions by their names, or one of these words."""
+    """The kind of a target expression: names of nodes or regions, or one of these keywords."""
 
     NAMED = ""
     LEADER = "leader"
@@ -185,13 +185,13 @@ class Role(StrEnum):
     RANDOM = "random"
     ALL = "all"
     MINORITY = "minority-with-leader"
-    FIRST_REPLICA = "first-replica-of"  # with a key, as the next one
+    FIRST_REPLICA = "first-replica-of"  # takes a key, as COORDINATOR does
     COORDINATOR = "coordinator-of"
 
 
 ALL = Role.ALL.value
 _OF_KEY = (Role.FIRST_REPLICA, Role.COORDINATOR)
-_ALONE = tuple(each.value for each in Role if each and each not in _OF_KEY)
+_ALONE = tuple(role.value for role in Role if role and role not in _OF_KEY)
 EXPRESSIONS = (*_ALONE, *(f"{word}:KEY" for word in _OF_KEY))  # besides names of nodes
 
 
@@ -204,12 +204,12 @@ class Target:
 
     @property
     def key(self) -> str | None:
-        """Return the key whose replica is meant, None if there is none."""
+        """The key whose replica is targeted; None for other roles."""
         return self.arguments[0] if self.role in _OF_KEY else None
 
 
 def parse_target(text: str) -> Target:
-    """Return what ``text`` means. Anything but an expression is a list of names, "n1,n2"."""
+    """Parse a target expression. Text that is not a role is a list of names, "n1,n2"."""
     if text in _ALONE:
         return Target(Role(text))
     word, colon, key = text.partition(":")
@@ -219,13 +219,13 @@ def parse_target(text: str) -> Target:
 
 
 class Unresolvable(Exception):
-    """No node has the role right now, for this reason; a later attempt may succeed."""
+    """No node currently has the role. The message says why; a later attempt may succeed."""
 
 
 def resolve(
     fault: PlannedFault, view: ClusterView, rng: Random, earlier: ResolvedFault | None = None
 ) -> ResolvedFault:
-    """Return what ``fault`` does to the cluster as ``view`` shows it.
+    """Resolve ``fault`` to the nodes and links that it affects in the cluster state ``view``.
 
     ``earlier`` is the result for the same fault on the side that ran first. Its nodes and sides are
     used again if the scenario has one target for both. ``rng`` is used only if there is a choice,
@@ -237,14 +237,14 @@ def resolve(
     role = parse_target(fault.targets[view.family]).role
     if fault.kind is FaultKind.TRANSFER and role is Role.ALL:  # to the most suitable node
         return ResolvedFault(fault, (), (), (), deed_words(fault, ""))
-    nodes, words = _targets(fault, view, rng, same)
+    nodes, description = _targets(fault, view, rng, same)
     if fault.kind.is_of_links:
-        return _on_links(fault, view, nodes, words)
-    return ResolvedFault(fault, nodes, (), (), deed_words(fault, words))
+        return _on_links(fault, view, nodes, description)
+    return ResolvedFault(fault, nodes, (), (), deed_words(fault, description))
 
 
 def deed_words(fault: PlannedFault, whom: str) -> str:
-    """Return what is done to ``whom``: "kill the leader (n3)"."""
+    """Describe the fault's action on the target ``whom``: "kill the leader (n3)"."""
     if fault.clock is not None:
         return clock_words(fault.clock, whom)
     if fault.disk is not None:
@@ -291,7 +291,7 @@ def disk_words(disk: DiskFault, whom: str) -> str:
 def _targets(
     fault: PlannedFault, view: ClusterView, rng: Random, same: ResolvedFault | None
 ) -> tuple[tuple[NodeId, ...], str]:
-    """Return the target nodes (for link faults also clients), and their name in a sentence."""
+    """Return the target nodes (for link faults also clients), and their description."""
     target = parse_target(fault.targets[view.family])
     match target.role:
         case Role.NAMED if _regions_in(target, view):
@@ -305,18 +305,18 @@ def _targets(
         case Role.MINORITY:
             leader, _ = _leader(view, rng)
             nodes = minority_with(leader, view.nodes)
-            words = f"a minority with {'the leader ' if view.leader else ''}{leader}"
-            return nodes, f"{listing(nodes)} ({words})"
+            description = f"a minority with {'the leader ' if view.leader else ''}{leader}"
+            return nodes, f"{listing(nodes)} ({description})"
         case Role.RANDOM:
             node = _draw(view.nodes, view, rng, "no node is alive")
-            words = f"{node} (drawn at random)"
+            description = f"{node} (drawn at random)"
         case Role.FOLLOWER:
-            node, words = _follower(view, rng)
+            node, description = _follower(view, rng)
         case Role.FIRST_REPLICA | Role.COORDINATOR:
-            node, words = _of_key(target, view, rng)
+            node, description = _of_key(target, view, rng)
         case Role.LEADER:
-            node, words = _leader(view, rng)
-    return (node,), words
+            node, description = _leader(view, rng)
+    return (node,), description
 
 
 def _regions_in(target: Target, view: ClusterView) -> list[str]:
@@ -349,7 +349,7 @@ def minority_with(node: NodeId, nodes: Sequence[NodeId]) -> tuple[NodeId, ...]:
 
 
 def _carried_words(role: Role, has_leader: bool) -> str:
-    """Return why these nodes were chosen on the side that ran second."""
+    """Return the note that says how the side that ran first chose the shared nodes."""
     match role:
         case Role.NAMED | Role.ALL:
             return ""
@@ -358,8 +358,8 @@ def _carried_words(role: Role, has_leader: bool) -> str:
     # On a leaderless cluster the chosen node was neither leader nor follower.
     if has_leader:
         return " (the same as on the other side)"
-    called = {Role.LEADER: "the leader", Role.MINORITY: "the leader and a minority with it"}
-    return f" (on the other side {called.get(role, 'a follower')})"
+    labels = {Role.LEADER: "the leader", Role.MINORITY: "the leader and a minority with it"}
+    return f" (on the other side {labels.get(role, 'a follower')})"
 
 
 def _draw(candidates: Iterable[NodeId], view: ClusterView, rng: Random, otherwise: str) -> NodeId:
@@ -416,7 +416,7 @@ def _of_key(target: Target, view: ClusterView, rng: Random) -> tuple[NodeId, str
     if target.role is Role.FIRST_REPLICA:
         return owners[0], f"the first replica of {key} ({owners[0]})"
     # The first replica coordinates, or the next one if it is down (Dynamo §4.3, §5).
-    node = next((each for each in owners if each in view.alive), None)
+    node = next((owner for owner in owners if owner in view.alive), None)
     if node is None:
         raise Unresolvable(f"no replica of {key} is alive")
     return node, f"the coordinator of {key} ({node})"
@@ -425,11 +425,11 @@ def _of_key(target: Target, view: ClusterView, rng: Random) -> tuple[NodeId, str
 def _partition(
     fault: PlannedFault, view: ClusterView, rng: Random, same: ResolvedFault | None
 ) -> ResolvedFault:
-    nodes, sides, links, words = _shaped(fault, view, rng, same)
+    nodes, sides, links, description = _shaped(fault, view, rng, same)
     role = parse_target(fault.targets[view.family]).role
-    if same is not None and same.nodes and (carried := _carried_words(role, view.has_leader)):
-        words += f"; {same.nodes[0]}{carried}"
-    return ResolvedFault(fault, nodes, sides, links, words)
+    if same is not None and same.nodes and (note := _carried_words(role, view.has_leader)):
+        description += f"; {same.nodes[0]}{note}"
+    return ResolvedFault(fault, nodes, sides, links, description)
 
 
 def _shaped(
@@ -449,14 +449,14 @@ def _shaped(
     regions = _regions_in(target, view)
     if regions:
         same = None  # each side has its own members in a region
-    # The name of the target in a sentence, if it is a single node.
-    nodes, words = (same.nodes, "") if same is not None else _targets(fault, view, rng, None)
+    # ``label`` describes the target; it is empty if the nodes come from the other side.
+    nodes, label = (same.nodes, "") if same is not None else _targets(fault, view, rng, None)
     match fault.shape:
         case PartitionShape.BRIDGE:
-            return bridge(nodes[0], words or nodes[0], view)
+            return bridge(nodes[0], label or nodes[0], view)
         case PartitionShape.MINORITY_WITH_LEADER if same is None:
             nodes = minority_with(nodes[0], view.nodes)
-    roles = {nodes[0]: words} if words else {}
+    roles = {nodes[0]: label} if label else {}
     direction = fault.direction if fault.shape is PartitionShape.ONE_WAY else None
     clients = expand_regions(regions, view.regions, tuple(view.clients))
     return isolated(nodes, roles, view, direction, clients)
@@ -509,7 +509,7 @@ def region_links_text(regions: Sequence[str], endpoints: Sequence[str]) -> str:
 
 
 def link_ends(names: Sequence[str]) -> str:
-    """Return what is at the other end of the links of ``names``, nodes or clients (c1, c2 ...)."""
+    """Describe the far ends of the links of ``names``, which are nodes or clients (c1, c2 ...)."""
     clients = [name for name in names if name.startswith("c")]
     return "the nodes" if clients and len(clients) == len(names) else "other nodes"
 
@@ -533,7 +533,7 @@ def effect_words(fault: PlannedFault) -> str:
 
 
 class Action(StrEnum):
-    """What to do about a fault. Of two actions due together, the one that ends a fault is first."""
+    """An action of the nemesis. If both are due at the same time, HEAL comes first."""
 
     HEAL = "heal"
     INJECT = "inject"

@@ -1,4 +1,4 @@
-"""Text files as editors save them."""
+"""Reads text and TOML files in the encodings that editors commonly use."""
 
 import codecs
 import tomllib
@@ -15,15 +15,15 @@ _MARKS = {
 
 
 def read_text(path: Path) -> str:
-    """Return the text of a file: UTF-8, or what its byte order mark says.
+    """Return the text of a file, decoded according to its byte order mark or else as UTF-8.
 
-    Raises ConfigError when there is no such file or no text in it.
+    Raises ConfigError if the file cannot be read or decoded.
     """
     try:
         data = path.read_bytes()
     except OSError as error:
         raise ConfigError([f"{path}: {error.strerror}"]) from None
-    encoding = next((each for mark, each in _MARKS.items() if data.startswith(mark)), "utf-8")
+    encoding = next((codec for mark, codec in _MARKS.items() if data.startswith(mark)), "utf-8")
     try:
         return data.decode(encoding)
     except UnicodeDecodeError as error:
@@ -34,7 +34,7 @@ def read_text(path: Path) -> str:
 
 
 def read_toml(path: Path) -> dict[str, Any]:
-    """Return the tables of a TOML file; raise ConfigError that says what is wrong where."""
+    """Return the tables of a TOML file; raise ConfigError with the error and its location."""
     try:
         return tomllib.loads(read_text(path))
     except tomllib.TOMLDecodeError as error:

@@ -40,17 +40,17 @@ def apply_overrides(
     keys: Sequence[str] = (),
     aliases: Mapping[tuple[str, str], str] | None = None,
 ) -> tuple[dict[str, Any], list[str]]:
-    """Return the tables of a scenario with ``overrides`` applied, and those that fit nowhere.
+    """Return the tables with ``overrides`` applied, and an error for each invalid override.
 
     An override is ``path=value``. A path has dots and counts lists from 1, as messages do:
-    ``fault[1].at=3s``. The end of a path in ``keys`` is enough if it is unique: ``w=1``. A value is
+    ``fault[1].at=3s``. A suffix of a path in ``keys`` suffices if it is unique: ``w=1``. A value is
     read as TOML, or else as text, so ``run.duration=5s`` needs no quotes. ``aliases`` redirects the
     table of a system, by side and name, to another table of that side.
     """
     tables: dict[str, Any] = dict(raw)
     problems = []
     for override in overrides:
-        changed = deepcopy(tables)  # an override that does not fit changes nothing
+        changed = deepcopy(tables)  # an invalid override changes nothing
         try:
             path, value = _parsed(override, keys)
             if len(path) > 1 and aliases:
@@ -84,19 +84,19 @@ def _in_full(path: str, keys: Sequence[str]) -> str:
         return path
     if _PARTS.split(path)[0] in {_PARTS.split(key)[0] for key in keys}:
         section, _, name = path.partition(".")
-        deeper = key_called(name, [each for each in keys if each.startswith(f"{section}.")])
+        deeper = key_called(name, [key for key in keys if key.startswith(f"{section}.")])
         if deeper is not None:
             raise ValueError(f'unknown key; did you mean "{deeper}"?')
         return path
-    found = dict.fromkeys(_meant(path, keys))
-    if len(found) > 1:
-        raise ValueError(f"several keys are called so, expected {one_of(found)}")
-    if not found:
+    matches = dict.fromkeys(_meant(path, keys))
+    if len(matches) > 1:
+        raise ValueError(f"several keys are called so, expected {one_of(matches)}")
+    if not matches:
         name = closest(path.rpartition(".")[2], [key.rpartition(".")[2] for key in keys]) or ""
         known = key_called(name, keys)
         hint = f'; did you mean "{known}"?' if known else ""
         raise ValueError(f"unknown key{hint}")
-    return next(iter(found))
+    return next(iter(matches))
 
 
 def _meant(path: str, keys: Sequence[str]) -> Iterator[str]:
@@ -112,7 +112,7 @@ def _meant(path: str, keys: Sequence[str]) -> Iterator[str]:
 
 
 def _value(text: str) -> Any:
-    if text in ("True", "False"):  # as Python has them
+    if text in ("True", "False"):  # Python's spelling
         return text == "True"
     try:
         tables = tomllib.loads(f"value = {text}")
@@ -123,34 +123,34 @@ def _value(text: str) -> Any:
 
 
 def _put(tables: dict[str, Any], path: list[str | int], value: Any) -> None:
-    here: Any = tables
+    current: Any = tables
     for depth, part in enumerate(path):
         last = depth == len(path) - 1
         place = path_text(tuple(path[:depth]))
         if isinstance(part, int):
-            size = len(here) if isinstance(here, list) else 0
+            size = len(current) if isinstance(current, list) else 0
             if not 0 <= part < size:
                 raise ValueError(f"there is no {place}[{part + 1}], the file has {size}")
-        elif isinstance(here, list):
+        elif isinstance(current, list):
             raise ValueError(f"{place} is a list, expected a position such as [1]")
-        elif not isinstance(here, dict):
+        elif not isinstance(current, dict):
             raise ValueError(f"{place} is no table")
         elif not last:
-            here.setdefault(part, {})
+            current.setdefault(part, {})
         if last:
-            here[part] = value
+            current[part] = value
         else:
-            here = here[part]
+            current = current[part]
 
 
 _PACKAGE = Path(__file__).resolve().parents[1]
-# A wheel has the scenarios in the package, a checkout beside it.
+# A wheel has the scenarios in the package, a checkout next to it.
 FOLDERS = (_PACKAGE / "scenarios", _PACKAGE.parent / "scenarios")
 
 
 @dataclass(frozen=True, slots=True)
 class ScenarioSummary:
-    """One line of the list of scenarios; also for a broken file, as far as it can be read."""
+    """One entry in the list of scenarios. The file is not validated."""
 
     name: str
     title: str
@@ -180,8 +180,12 @@ def new_scenario(path: Path) -> str:
 def scenarios_page(tables: Iterable[Table]) -> str:
     """Return ``scenarios/README.md``: every scenario with its question, and every key."""
     template = (_PACKAGE / "plan/scenarios.md").read_text(encoding="utf-8")
-    rows = "\n".join(f"| `{each.name}` | {each.question} |" for each in list_scenarios())
-    return template.format(rows=rows, keys="\n\n".join("\n".join(each.lines()) for each in tables))
+    rows = "\n".join(
+        f"| `{scenario.name}` | {scenario.question} |" for scenario in list_scenarios()
+    )
+    return template.format(
+        rows=rows, keys="\n\n".join("\n".join(table.lines()) for table in tables)
+    )
 
 
 def find_scenario(name_or_path: str | Path) -> Path:
@@ -213,12 +217,12 @@ def load_scenario(
     known_checks: Collection[str] | None = None,
     measure_problem: Callable[[str], str | None] | None = None,
 ) -> Scenario:
-    """Return the scenario in a file, with ``path=value`` overrides applied before it is checked.
+    """Return the scenario in a file, with ``path=value`` overrides applied before validation.
 
-    ``NAME:VARIANT`` is one of its variants, whose settings are applied before ``overrides``.
-    Without a variant, all of them are checked too. If only one of the ``families`` is to run,
-    nothing is asked of the other. Raises ConfigError with every problem of the file. See
-    ``read_scenario`` for the names that expectations may use.
+    ``NAME:VARIANT`` selects a variant, whose settings are applied before ``overrides``. Without a
+    variant, all variants are validated too. If ``families`` has only one side, the other is not
+    validated. Raises ConfigError with every problem of the file. See ``read_scenario`` for the
+    names that expectations may use.
     """
     name, variant = str(name_or_path), ""
     if not Path(name).is_file() and ":" in name:
@@ -236,7 +240,7 @@ def load_scenario(
         if len(families) == 1 and isinstance(run, dict):
             changed["run"] = {"side": str(families[0]), **run}
         try:
-            found = read_scenario(
+            parsed = read_scenario(
                 changed,
                 f"{path.stem}:{variant}" if variant else path.stem,
                 f"{path.name}:{variant}" if variant else path.name,
@@ -247,14 +251,14 @@ def load_scenario(
             problems += error.problems
         if problems:
             raise ConfigError(problems)
-        return _without_models(found, raw.get("cluster", {}))
+        return _without_models(parsed, raw.get("cluster", {}))
 
     scenario = read(variant)
     problems: list[str] = []
     runs = [] if scenario.variants else [scenario.plan]
-    for each in (*scenario.variants, *scenario.apart):
+    for variant_name in (*scenario.variants, *scenario.apart):
         try:
-            runs.append(read(each).plan)
+            runs.append(read(variant_name).plan)
         except ConfigError as error:
             problems += error.problems
     if problems:
@@ -322,25 +326,27 @@ def _worth_a_warning(
 
 
 def _without_models(scenario: Scenario, cluster: Mapping[str, Any]) -> Scenario:
-    """Return the scenario without what it expects of a side that is a model only by an override.
+    """Drop the expectations for a side that is a model only because of an override.
 
-    Its author had another system in mind. The promises of the model are checked all the same.
+    They were written for another system. The guarantees of the model are still checked.
     """
     plan = scenario.plan
-    others = [
+    replaced_sides = [
         family.value
         for family, choice in plan.backends.items()
         if choice.name.startswith(LIKE) and choice.name != cluster.get(family.value)
     ]
-    kept = tuple(each for each in plan.expectations if each.side not in others)
-    return replace(scenario, plan=replace(plan, expectations=kept))
+    expectations = tuple(
+        expectation for expectation in plan.expectations if expectation.side not in replaced_sides
+    )
+    return replace(scenario, plan=replace(plan, expectations=expectations))
 
 
 def _changed(
     tables: Mapping[str, Any], overrides: Sequence[str]
 ) -> tuple[dict[str, Any], list[str]]:
     """Apply ``overrides``, which may shorten the names of the chosen backends' settings."""
-    cluster = [each for each in overrides if each.startswith("cluster.")]
+    cluster = [override for override in overrides if override.startswith("cluster.")]
     chosen = apply_overrides(tables, cluster)[0]
     document = read_document(chosen, Problems(""))
     keys = list(scenario_keys())
@@ -359,12 +365,12 @@ def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
     """Return the tables with the settings of variant ``name``, and without variants."""
     listed = tables.get("variant", [])
     variants = {
-        each.get("name"): each.get("set", [])
-        for each in (listed if isinstance(listed, list) else [])
-        if isinstance(each, dict)
+        table.get("name"): table.get("set", [])
+        for table in (listed if isinstance(listed, list) else [])
+        if isinstance(table, dict)
     }
     if name not in variants:
-        known = ", ".join(str(each) for each in variants) or "none"
+        known = ", ".join(str(variant) for variant in variants) or "none"
         raise ConfigError([f'{source}: there is no variant "{name}"; there are: {known}'])
     varied, problems = _changed(tables, variants[name])
     if problems:
@@ -375,7 +381,7 @@ def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
 
 
 class _Record(msgspec.Struct):
-    """As much of a plan.json as a plan is made of."""
+    """The fields of plan.json that are needed to rebuild a plan."""
 
     format: Literal[1]
     name: str
@@ -397,5 +403,5 @@ def read_plan(path: Path) -> Plan:
 
 
 def _shipped() -> dict[str, Path]:
-    folder = next((each for each in FOLDERS if each.is_dir()), None)
+    folder = next((path for path in FOLDERS if path.is_dir()), None)
     return {} if folder is None else {path.stem: path for path in folder.glob("*.toml")}

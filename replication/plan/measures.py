@@ -1,19 +1,19 @@
-"""The one table of what a run can be measured by, with one row for each measure.
+"""The catalogue of metrics, one row per metric.
 
 The answer of a scenario, the tables of a report, ``[[expect]]`` and ``results.db`` use these rows.
-For a new measure add a row here, once the findings have it.
+To add a metric, compute it in the findings and add a row here.
 
 A path leads into ``SideFindings``, and ``analysis.measures`` follows it. ``*`` stands for each
-element of a list: the measure is the greatest of them.
+element of a list: the metric is their maximum.
 
-The answer of a scenario is a sentence with names of measures in it::
+The answer of a scenario is a sentence template with metric names as placeholders::
 
     [{system} was unavailable for writes for {write-outage}].
     [{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}].
 
-Text in brackets is repeated for each side, with commas between. ``{system}`` is the side's title,
-``{leader-region}`` the region of its leader. A word after a colon is counted ("1 key", "36 keys").
-``analysis.headline`` fills it in.
+Text in brackets is repeated for each side, separated by commas. ``{system}`` is the side's title,
+``{leader-region}`` the region of its leader. A noun after a colon follows the number in singular or
+plural ("1 key", "36 keys"). ``analysis.headline`` fills in the template.
 
 A metric whose name begins with ``fault-`` covers all faults; ``fault2-`` selects the second one.
 """
@@ -38,7 +38,7 @@ class Unit(StrEnum):
 
 
 class Better(StrEnum):
-    """The direction in which a measure improves."""
+    """The direction in which a metric improves."""
 
     LESS = "less"
     MORE = "more"
@@ -46,7 +46,7 @@ class Better(StrEnum):
 
 
 class Subject(StrEnum):
-    """The headings under which tables show measures."""
+    """The headings under which tables group metrics."""
 
     CLIENTS = "What clients saw"
     FAULTS = "What clients saw before and during the faults"
@@ -60,7 +60,7 @@ class Subject(StrEnum):
 class Measure:
     name: str  # its name in scenarios: "write-outage"
     label: str  # its name in tables and sentences
-    path: str  # its place in the findings
+    path: str  # its path in the findings
     unit: Unit
     subject: Subject
     better: Better = Better.LESS
@@ -69,12 +69,12 @@ class Measure:
 
     @property
     def counts_harm(self) -> bool:
-        """Whether it counts harm to data, which is real however slow the machine was."""
+        """Whether it counts data anomalies, which are valid even on an overloaded machine."""
         return self.is_of_data and self.unit is Unit.COUNT
 
     @property
     def is_latency(self) -> bool:
-        """Whether it says how long operations took, which depends on the disks."""
+        """Whether it is an operation latency, which depends on the disks."""
         of_clients = self.subject in (Subject.CLIENTS, Subject.FAULTS)
         return of_clients and self.path.endswith("_ms")
 
@@ -85,11 +85,11 @@ class Measure:
 
     @property
     def is_of_data(self) -> bool:
-        """Whether it says what became of the data, whenever that was."""
+        """Whether it is a count or number that describes the data rather than timing."""
         return self.subject is Subject.DATA and self.unit in (Unit.COUNT, Unit.NUMBER)
 
 
-# Measures with this prefix have a row for each region in tables; elsewhere the greatest counts.
+# Metrics with this path prefix have one row per region in tables; elsewhere the maximum is used.
 BY_REGION = "regions.*."
 SLOWEST_REGION = "the slowest region"
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
@@ -101,13 +101,14 @@ _UNITS = {**dict.fromkeys(_UNITS_NS, Unit.DURATION), "share": Unit.SHARE, "bytes
 
 
 def _rows(subject: Subject, *rows: tuple[Any, ...]) -> Iterator[Measure]:
-    """Yield the measures of a subject; a row may end with better, main and inside.
+    """Yield the metrics of a subject from rows of (name, label, path, ...).
 
-    Before these stands the unit, where the path does not tell it.
+    The optional fields are, in order: the unit (if the path does not imply it), ``better``,
+    ``main`` and ``inside``.
     """
     for name, label, path, *rest in rows:
-        words = path.rpartition(".")[2].split("_")
-        unit = next((_UNITS[word] for word in words if word in _UNITS), Unit.COUNT)
+        tokens = path.rpartition(".")[2].split("_")
+        unit = next((_UNITS[token] for token in tokens if token in _UNITS), Unit.COUNT)
         if rest and isinstance(rest[0], Unit):
             unit = rest.pop(0)
         yield Measure(name, label, path, unit, subject, *rest)
@@ -328,66 +329,68 @@ MEASURES: tuple[Measure, ...] = (
     ),
 )  # fmt: skip
 
-_BY_NAME = {each.name: each for each in MEASURES}
-_BY_PATH = {each.path: each for each in MEASURES}
+_BY_NAME = {metric.name: metric for metric in MEASURES}
+_BY_PATH = {metric.path: metric for metric in MEASURES}
 _OF_ONE_FAULT = re.compile(r"fault([1-9][0-9]{0,3})-(.+)")  # "fault2-write-p50"
 _WINDOW = re.compile(r"^windows\.(?:before|during|after)[^.]*")
 _POSITION = re.compile(r"(?<=\.)(-1|[0-9]+)(?=\.)")
 
 
 def find_measure(name: str) -> Measure | None:
-    """Return the measure with this name or path, at any position of a list."""
-    if (one := _OF_ONE_FAULT.fullmatch(name)) and (of_all := _BY_NAME.get(f"fault-{one[2]}")):
+    """Return the metric with this name or path; the path may contain any list index."""
+    if (numbered := _OF_ONE_FAULT.fullmatch(name)) and (
+        of_all := _BY_NAME.get(f"fault-{numbered[2]}")
+    ):
         return replace(
             of_all,
             name=name,
-            label=of_all.label.replace("the fault", f"fault {one[1]}"),
-            path=of_all.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_fault_{one[1]}"),
+            label=of_all.label.replace("the fault", f"fault {numbered[1]}"),
+            path=of_all.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_fault_{numbered[1]}"),
         )
     window = _WINDOW.match(name)
     if (
         window
         and name not in _BY_PATH
-        and (alike := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name)))
+        and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name)))
     ):
         when = window[0].removeprefix("windows.").replace("_", " ")
-        return replace(alike, label=alike.label.replace("during the fault", when), path=name)
+        return replace(template, label=template.label.replace("during the fault", when), path=name)
     path = _POSITION.sub("*", name, count=1)
     other = path.removesuffix("_ms") + "_ns" if path.endswith("_ms") else path
     return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
 
 
 def measure_path(name: str) -> str:
-    """Return the path of a measure given by name or path."""
-    found = find_measure(name)
-    return found.path if found is not None and found.name == name else name
+    """Return the path of a metric given by name or path."""
+    metric = find_measure(name)
+    return metric.path if metric is not None and metric.name == name else name
 
 
 def suggest_measure(name: str) -> str:
-    """Return "; did you mean ...?" for an unknown name, or where all names are."""
+    """Return "; did you mean ...?" for an unknown name, or the command that lists all names."""
     meant = closest(name, _BY_NAME)
     return f"; did you mean {meant!r}?" if meant else "; `replication settings measures` lists them"
 
 
 def measures_called(part: str) -> list[Measure]:
-    """Return the measure with this name, or all for "measures"."""
-    return [each for each in MEASURES if part in ("measures", each.name)]
+    """Return the metric with this name, or all metrics for "measures"."""
+    return [metric for metric in MEASURES if part in ("measures", metric.name)]
 
 
 def measure_lines(measures: Sequence[Measure]) -> Iterator[str]:
-    """Yield names and meanings under their headings."""
-    width = max(len(each.name) for each in measures)
+    """Yield the names and labels of metrics, grouped under their headings."""
+    width = max(len(metric.name) for metric in measures)
     for subject in Subject:
-        rows = [each for each in measures if each.subject is subject]
+        rows = [metric for metric in measures if metric.subject is subject]
         if rows:
             yield f"# {subject}"
-            yield from (f"{each.name:{width}}  {each.label}" for each in rows)
+            yield from (f"{metric.name:{width}}  {metric.label}" for metric in rows)
 
 
 def unit_ns(path: str) -> float:
     """Return the unit of a duration at ``path`` in nanoseconds, 0 if it is not a duration."""
-    words = measure_path(path).rpartition(".")[2].split("_")
-    return next((_UNITS_NS[word] for word in words if word in _UNITS_NS), 0)
+    tokens = measure_path(path).rpartition(".")[2].split("_")
+    return next((_UNITS_NS[token] for token in tokens if token in _UNITS_NS), 0)
 
 
 def is_fraction(name: str) -> bool:
@@ -399,16 +402,16 @@ def is_fraction(name: str) -> bool:
 
 
 def measure_words(name: str) -> str:
-    """Return the name of a measure in a sentence, or the path itself if no row has it."""
-    found = find_measure(name)
-    if found is None:
+    """Return the label of a metric, or ``name`` itself if it is not in the catalogue."""
+    metric = find_measure(name)
+    if metric is None:
         return name
     position = _POSITION.search(name)
     if position is None or position[0] == "0":
-        return found.label
-    one = name.partition(".")[0].replace("_", " ").removesuffix("s")
-    which = f"last {one}" if position[0] == "-1" else f"{one} {int(position[0]) + 1}"
-    return f"{found.label} ({which})"
+        return metric.label
+    noun = name.partition(".")[0].replace("_", " ").removesuffix("s")
+    which = f"last {noun}" if position[0] == "-1" else f"{noun} {int(position[0]) + 1}"
+    return f"{metric.label} ({which})"
 
 
 SYSTEM = "system"
@@ -419,12 +422,12 @@ FIELD = re.compile(r"\{([^{}:]+)(?::([^{}]+))?\}")
 
 def metrics_in(template: str) -> list[Measure]:
     """Return the metrics that an answer template names, each once."""
-    found = (find_measure(name) for name, _ in FIELD.findall(template))
-    return list(dict.fromkeys(metric for metric in found if metric is not None))
+    metrics = (find_measure(name) for name, _ in FIELD.findall(template))
+    return list(dict.fromkeys(metric for metric in metrics if metric is not None))
 
 
 def answer_problems(template: str) -> Iterator[str]:
-    """Yield what is wrong with the answer of a scenario."""
+    """Yield the errors in the answer template of a scenario."""
     outside = EACH_SIDE.sub("", template)
     if "[" in outside or "]" in outside:
         yield "its brackets do not match"

@@ -1,4 +1,4 @@
-"""What a plan is made of: frozen data, decided before anything runs.
+"""The immutable data types of a plan, all decided before a run starts.
 
 The same plan drives both clusters, on real processes and in the simulation. Times are nanoseconds
 after the start of the load.
@@ -17,7 +17,7 @@ from replication.protocol import Family, NodeId
 
 
 class Route(StrEnum):
-    """Which node a client asks."""
+    """The policy by which a client chooses the node for a request."""
 
     FOLLOW = "follow"  # the leader, found by hints; leaderless: the home node, else the next
     PINNED = "pinned"  # only its home node
@@ -26,18 +26,18 @@ class Route(StrEnum):
 
 @dataclass(frozen=True, slots=True)
 class PlannedClient:
-    """One client: a single thread of operations with a place in the cluster.
+    """One client: a sequential stream of operations, located at a home node.
 
-    Clients are next to their home node: a partition that cuts it off cuts them off too.
+    A partition that isolates the home node isolates its clients with it.
     """
 
     name: str
     home: NodeId
     route: Route
-    think_ns: int = 0  # pause after an operation before one that is due right after it
-    retries: int = 0  # with a leader: of a write with an unknown outcome, with the same write id
-    round_trip_ns: int = 0  # the longest between two places of the cluster
-    # With LOCAL_QUORUM: the nodes of its region. Like a Cassandra driver, it asks no others.
+    think_ns: int = 0  # pause before an operation that is due as soon as the previous one ends
+    retries: int = 0  # leader side: resends of a write with unknown outcome, same write id
+    round_trip_ns: int = 0  # the longest between two regions of the cluster
+    # With LOCAL_QUORUM: the nodes of its region. Like a Cassandra driver, it contacts no others.
     local_nodes: tuple[NodeId, ...] = ()
 
 
@@ -48,8 +48,8 @@ class Update(StrEnum):
     COUNT = "count"  # the greatest number plus one
     ADD = "add"  # all elements and a new one
     APPEND = "append"  # all elements in order, and a new one at the end
-    MOVE = "move"  # the balance and an amount
-    SHIFT = "shift"  # on call or off, as the key beside it allows
+    MOVE = "move"  # the balance plus an amount
+    SHIFT = "shift"  # on or off call, depending on the other key of the pair
 
 
 @dataclass(frozen=True, slots=True)
@@ -67,16 +67,16 @@ class PlannedOperation:
     replicas: int = 0  # explicit R of a get or W of a write; 0: the cluster's
     with_context: bool = True  # writes: with the context of the client's last read of the key
     update: Update | None = None  # writes: ``value`` is what is added to the values read before
-    applied: bool = False  # or by the store itself to its own value (storage.proto, Update)
+    applied: bool = False  # the store applies the update server-side (storage.proto, Update)
     expects_last: bool = False  # compare-and-set: ``expected`` is the value the client last knew of
     transaction: str | None = None  # the name of the transaction that it belongs to
-    beside: str | None = None  # another key whose value decides, too, what is written
-    also: tuple["PlannedOperation", ...] = ()  # asked for with it in one request, all or nothing
+    beside: str | None = None  # a second key whose value also determines the written value
+    also: tuple["PlannedOperation", ...] = ()  # sent in the same request, executed atomically
     stays_open: bool = False  # the store keeps its transaction open from the reads to the writes
 
     @property
     def only_checks(self) -> bool:
-        """Whether it is nothing but a condition of the writes that it stands beside."""
+        """Whether it is only a precondition for the writes in the same request."""
         return self.expects_last and not self.kind.is_write
 
 
@@ -85,7 +85,7 @@ class PartitionShape(StrEnum):
 
     ISOLATE = "isolate"  # the target against all others
     HALVES = "halves"  # the first half of the nodes against the rest; the odd node is in the rest
-    MINORITY_WITH_LEADER = "minority-with-leader"  # the target in the largest minority there is
+    MINORITY_WITH_LEADER = "minority-with-leader"  # the target in the largest possible minority
     NODES = "nodes"  # the sides in the scenario; all other nodes form one more
     ONE_WAY = "one-way"  # like isolate, but in one direction only
     BRIDGE = "bridge"  # two halves and one node that both can reach (Jepsen)
@@ -93,7 +93,7 @@ class PartitionShape(StrEnum):
 
 
 class Direction(StrEnum):
-    """Which messages of the target a one-way partition cuts."""
+    """The direction of the target's messages that a one-way partition drops."""
 
     INBOUND = "inbound"  # it can send but not receive
     OUTBOUND = "outbound"  # it can receive but not send
@@ -101,26 +101,27 @@ class Direction(StrEnum):
 
 class DiskEffect(StrEnum):
     SLOW = "slow"  # every sync takes longer
-    STALL = "stall"  # no sync ends until it is healed
-    FULL = "full"  # every write is refused; the node ends, and starts again when healed
-    LOSE_UNSYNCED = "lose-unsynced"  # power loss: unsynced writes are lost; healed by a start
+    STALL = "stall"  # syncs block until the fault is healed
+    FULL = "full"  # every write is refused; the node exits and restarts when healed
+    LOSE_UNSYNCED = "lose-unsynced"  # power loss: unsynced writes are lost; healing restarts
 
 
 @dataclass(frozen=True, slots=True)
 class DiskFault:
     effect: DiskEffect
     slow_ns: int = 0  # SLOW: added to every sync
-    torn: bool = False  # LOSE_UNSYNCED: a random part is left, possibly of a single write
+    torn: bool = False  # LOSE_UNSYNCED: a random part survives, possibly part of a single write
 
 
 @dataclass(frozen=True, slots=True)
 class PlannedFault(Fault):
-    """One fault: when, what, and on which nodes.
+    """One fault: its timing, kind and targets.
 
-    ``targets`` has a target expression for each family with the fault: both, or the one in the
-    scenario. "all" stands for every node or link, or for a shape or command without a target. If
-    the scenario has one target for both, the side that runs first resolves it, and the other side
-    gets the same nodes. What it does to messages is that of a ``Fault``; a stutter has a delay too.
+    ``targets`` has a target expression for each affected family: both, or the one that the scenario
+    names. "all" means every node or link, and is also used for a shape or command without a target.
+    If the scenario has one target for both sides, the side that runs first resolves it and the
+    other side uses the same nodes. The effects on messages are inherited from ``Fault``; a stutter
+    also uses its delay.
     """
 
     number: int  # from 1, in order of time
@@ -128,7 +129,7 @@ class PlannedFault(Fault):
     at_ns: int
     until_ns: int | None  # None: until everything is healed at the end of the load
     targets: Mapping[Family, str]
-    shared_target: bool  # both sides get the nodes of the first
+    shared_target: bool  # the side that runs second uses the same nodes as the first
     shape: PartitionShape | None = None
     sides: tuple[tuple[str, ...], ...] = ()  # of PartitionShape.NODES
     direction: Direction = Direction.INBOUND  # of PartitionShape.ONE_WAY
@@ -138,7 +139,7 @@ class PlannedFault(Fault):
 
     @property
     def takes_down(self) -> bool:
-        """Whether its nodes are down until it is healed, or for good."""
+        """Whether its nodes are down until it is healed, or permanently."""
         downs = (DiskEffect.FULL, DiskEffect.LOSE_UNSYNCED)
         ends = self.disk is not None and self.disk.effect in downs
         kinds = (FaultKind.KILL, FaultKind.STOP, FaultKind.WIPE, FaultKind.REPLACE)
@@ -152,14 +153,14 @@ class PlannedFault(Fault):
 
 @dataclass(frozen=True, slots=True)
 class LinkRule(Fault):
-    """What happens to messages from ``source`` to ``destination``, nodes or clients."""
+    """The effects on messages from ``source`` to ``destination``, each a node or a client."""
 
     source: str
     destination: str
 
     @property
     def verb(self) -> str:
-        """Return what becomes of a message that the rule strikes."""
+        """The rule's effect on a message as one word, such as "dropped"."""
         if self.loss:
             return "dropped"
         if self.duplicate:
@@ -171,12 +172,12 @@ class LinkRule(Fault):
 
 @dataclass(frozen=True, slots=True)
 class ResolvedFault:
-    """A planned fault with its roles resolved: what the nemesis does, and what the history says."""
+    """A planned fault with its roles resolved to nodes, as injected and recorded in the history."""
 
     planned: PlannedFault
-    nodes: tuple[NodeId, ...]  # to do something to, or the targets of a link fault
-    # Of a partition, clients included: between any two of them messages are lost. Empty when the
-    # partition makes no sides (a ring).
+    nodes: tuple[NodeId, ...]  # the affected nodes, or the targets of a link fault
+    # The sides of a partition, clients included: messages between any two sides are lost. Empty if
+    # the partition has no disjoint sides (a ring).
     sides: tuple[tuple[str, ...], ...]
     links: tuple[LinkRule, ...]  # every direction listed
     words: str  # "kill the leader (n3)"
@@ -184,32 +185,32 @@ class ResolvedFault:
 
 @dataclass(frozen=True, slots=True)
 class ClusterView:
-    """What must be known of a cluster to resolve roles, at the moment a fault is due."""
+    """The cluster state needed to resolve roles at the moment a fault is due."""
 
     family: Family
-    has_leader: bool  # whether there is ever one
-    nodes: tuple[NodeId, ...]  # the members, as far as this run has changed them
+    has_leader: bool  # whether the design has a single leader for all keys
+    nodes: tuple[NodeId, ...]  # the members, after this run's membership changes so far
     alive: frozenset[NodeId]
     leader: NodeId | None  # of the highest term, if one is known
     clients: Mapping[str, NodeId]  # client -> home node
     owners: Mapping[str, tuple[NodeId, ...]] = field(default_factory=dict)  # key -> preference list
-    leaders: frozenset[NodeId] = frozenset()  # whoever leads some of the keys, or all
+    leaders: frozenset[NodeId] = frozenset()  # nodes that lead some or all keys
     regions: Mapping[str, str] = field(default_factory=dict)  # node, spare or client -> region
 
 
 @dataclass(frozen=True, slots=True)
 class Timing:
-    """How long each part of a run takes."""
+    """The durations of the phases of a run."""
 
-    warmup_ns: int  # part of the load that no measure counts
+    warmup_ns: int  # first part of the load, excluded from metrics
     duration_ns: int  # of the load, warm-up included
-    settle_ns: int  # at most, after healing: until replicas are equal
-    operation_timeout_ns: int  # what a client waits for an operation, redirections included
+    settle_ns: int  # longest wait for convergence after healing
+    operation_timeout_ns: int  # client timeout per operation, redirects included
 
 
 @dataclass(frozen=True, slots=True)
 class BackendChoice:
-    """Which backend serves a side, and its settings."""
+    """The backend of a side, and its settings."""
 
     name: str  # as given: "raft", or "package.module:attribute"
     path: str  # "package.module:attribute"
@@ -218,10 +219,10 @@ class BackendChoice:
 
 @dataclass(frozen=True, slots=True)
 class Expectation:
-    """One line that a run is judged by.
+    """One condition that a run is checked against.
 
-    Either ``check`` (a finding by name) is to have ``verdict``, or ``measure`` (a dotted path into
-    the side's findings) is to lie within the bounds given.
+    Either ``check`` (the name of a finding) must have ``verdict``, or the metric ``measure`` (a
+    dotted path into the side's findings) must lie within the given bounds.
     """
 
     place: str  # "expect[2]"

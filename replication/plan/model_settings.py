@@ -1,4 +1,4 @@
-"""Settings that a scenario gives to a backend while a model of that backend runs.
+"""Applies the settings that a scenario gives a backend to a model based on that backend.
 
 ``[leaderless.dynamo]`` applies to ``like:cassandra``, unless the scenario also runs Dynamo itself.
 Then the table belongs to that run, and must not replace the documented values of the model.
@@ -31,13 +31,13 @@ def subtable(tables: object, *path: str) -> dict[str, Any]:
 
 def model_tables(tables: Tables) -> dict[tuple[str, str], str]:
     """Return the name of each chosen model by its side and the name of its backend."""
-    found = {}
+    chosen = {}
     for family in Family:
         name = system_name(tables, family).lower()
         model = models().get(name.removeprefix(LIKE)) if name.startswith(LIKE) else None
         if model is not None:
-            found[family.value, load_backend(model.backend).name] = name
-    return found
+            chosen[family.value, load_backend(model.backend).name] = name
+    return chosen
 
 
 def inherit(tables: Tables, family: str, backend: str, model: str) -> dict[str, Any]:

@@ -1,4 +1,4 @@
-"""Pairs of keys: an order and its items, two doctors of whom one is on call, or two posts."""
+"""Workloads on pairs of keys: an order and its items, two on-call doctors, or two posts."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -11,10 +11,10 @@ from replication.plan.workload import DrawnWorkload, WorkloadKind, dues, stream
 
 @dataclass(frozen=True, slots=True)
 class Pairs(DrawnWorkload):
-    """Each turn looks at a pair, or changes it after a look."""
+    """Transactions that read a pair of keys, or write to it (on-call: after reading it)."""
 
     of: WorkloadKind = WorkloadKind.ORDERS
-    check_all: bool = True  # a write is refused if anything has changed that was read for it
+    check_all: bool = True  # reject a write if any key that its transaction read has changed
 
     @property
     def kind(self) -> str:
@@ -23,20 +23,20 @@ class Pairs(DrawnWorkload):
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
         """See ``DrawnWorkload``."""
         name, sequence = f"c{client + 1}", 0
-        chance = stream(seed, "workload", name, "what").random
+        draw = stream(seed, "workload", name, "what").random
         keys = self.key_names()
-        looks = dict(self.mix).get(OperationKind.GET, 0.0)
+        read_fraction = dict(self.mix).get(OperationKind.GET, 0.0)
         for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
-            only_looks, at, swapped = chance() < looks, chance(), chance() < 0.5
-            first = 2 * int(at * (len(keys) // 2))
+            read_only, position, swapped = draw() < read_fraction, draw(), draw() < 0.5
+            first = 2 * int(position * (len(keys) // 2))
             pair = keys[first : first + 2]
-            if self.of is WorkloadKind.POSTS and swapped:  # people begin with either post
+            if self.of is WorkloadKind.POSTS and swapped:  # either post may come first
                 pair = pair[::-1]
             transaction = f"{name}:{sequence + 1}"
-            if only_looks or self.update is Update.SHIFT:
+            if read_only or self.update is Update.SHIFT:
                 yield read_together(name, sequence, due_ns, pair)
                 sequence, due_ns = sequence + 2, None
-            if only_looks:
+            if read_only:
                 continue
             if self.update is Update.SHIFT:
                 mine, other = pair[:: -1 if swapped else 1]
@@ -48,14 +48,14 @@ class Pairs(DrawnWorkload):
                 [
                     PlannedOperation(
                         name,
-                        sequence + turn,
-                        due_ns if turn == 1 else None,
+                        sequence + offset,
+                        due_ns if offset == 1 else None,
                         OperationKind.PUT,
                         key,
-                        value=f"{name}-{sequence + turn}",
+                        value=f"{name}-{sequence + offset}",
                         transaction=transaction,
                     )
-                    for turn, key in enumerate(written, 1)
+                    for offset, key in enumerate(written, 1)
                 ]
             )
             sequence += len(written)
@@ -81,10 +81,10 @@ class Pairs(DrawnWorkload):
 
 
 def shifted(mine: Sequence[str], other: Sequence[str], name: str) -> str:
-    """Return what a doctor writes who has read both: "off" if the other one is on call."""
+    """Return a doctor's new value after reading both keys: "off" if both are on call."""
     return f"{'off' if is_on_call(mine) and is_on_call(other) else 'on'} {name}"
 
 
 def is_on_call(values: Sequence[str]) -> bool:
-    """Return whether a doctor is on call, given the live values. Everybody is at first."""
+    """Return whether a doctor is on call, given the live values. All start on call."""
     return not values or not values[0].startswith("off")

@@ -1,4 +1,4 @@
-"""From a document without mistakes to the parts of a plan."""
+"""Builds the parts of a plan from a validated scenario document."""
 
 from collections import Counter
 from collections.abc import Iterator, Mapping, Sequence
@@ -57,12 +57,12 @@ from replication.protocol import MILLISECOND_NS, Family
 
 SECOND_NS = 1_000 * MILLISECOND_NS
 ELECTION_ROUND_TRIPS = 5  # etcd's tuning guide asks for ten
-CLIENTS = 10  # where operations have no rate
-ANSWERS_PER_TIMEOUT = 4  # a client that waits longer for each answer may be late for the next
-HOLD_NS = 5_000_000  # of duplicate and reorder, unless the fault says so
+CLIENTS = 10  # default if the workload has no arrival rate
+ANSWERS_PER_TIMEOUT = 4  # clients are provisioned for a latency of the timeout divided by this
+HOLD_NS = 5_000_000  # default ``hold`` of duplicate and reorder faults
 MIX: Mapping[str, float] = {OperationKind.GET: 0.5, OperationKind.PUT: 0.5}
 ADD = "add"  # in the mix of a workload that updates
-TYPE = "type"  # how a side updates: see UpdateTable
+TYPE = "type"  # server-side update method; see UpdateTable
 UPDATES: Mapping[WorkloadKind, Update] = {
     WorkloadKind.COUNTER: Update.COUNT,
     WorkloadKind.SET: Update.ADD,
@@ -71,16 +71,16 @@ UPDATES: Mapping[WorkloadKind, Update] = {
     WorkloadKind.TRANSFERS: Update.MOVE,
     WorkloadKind.ON_CALL: Update.SHIFT,
 }
-# Those whose clients do several things at once.
+# Workloads with multi-key transactions.
 TRANSACTIONS = (
     WorkloadKind.TRANSFERS,
     WorkloadKind.ORDERS,
     WorkloadKind.ON_CALL,
     WorkloadKind.POSTS,
 )
-# YCSB's core workloads: how keys are chosen, and how much of what is done.
+# YCSB's core workloads: key distributions and operation mixes.
 YCSB: Mapping[WorkloadKind, Pick] = {
-    **dict.fromkeys((each for each in WorkloadKind if each.startswith("ycsb-")), Pick.ZIPFIAN),
+    **dict.fromkeys((kind for kind in WorkloadKind if kind.startswith("ycsb-")), Pick.ZIPFIAN),
     WorkloadKind.YCSB_D: Pick.LATEST,
 }
 YCSB_MIXES: Mapping[WorkloadKind, Mapping[str, float]] = {
@@ -98,16 +98,17 @@ def nodes_of(document: Document) -> tuple[str, ...]:
 
 
 def spares_of(document: Document) -> tuple[str, ...]:
-    """Return the names of the spare nodes, which come behind those of the members."""
+    """Return the names of the spare nodes, numbered after the members."""
     members, spares = document.cluster.nodes, document.cluster.spares
     return tuple(f"n{members + number + 1}" for number in range(spares))
 
 
 def clients_needed(document: Document) -> int | None:
-    """Return how many clients keep up with the rate, None where there is none.
+    """Return the number of clients needed to sustain the arrival rate; None without a rate.
 
-    While an answer takes up to a quarter of the operation timeout, or what the regions let expect,
-    no client is late for its next operation. With fewer the clients decide what the cluster can do.
+    No client is late for its next operation while latency stays within a quarter of the operation
+    timeout or, if longer, the latency expected between the regions. With fewer clients, the clients
+    rather than the cluster limit throughput.
     """
     arrival = document.workload.arrival
     if arrival is None or arrival.rate is None:
@@ -121,8 +122,8 @@ def clients_needed(document: Document) -> int | None:
 
 def farthest_ns(document: Document) -> int:
     """Return the longest round trip between two nodes, by their regions."""
-    near = document.cluster.regions[: document.cluster.nodes]
-    return longest_round_trip_ns(near, round_trips(document.cluster.round_trips))
+    used_regions = document.cluster.regions[: document.cluster.nodes]
+    return longest_round_trip_ns(used_regions, round_trips(document.cluster.round_trips))
 
 
 def clients_of(document: Document) -> tuple[str, ...]:
@@ -135,7 +136,15 @@ def keys_of(document: Document) -> tuple[str, ...]:
     """Return every key that an operation may touch."""
     if document.workload.kind is not WorkloadKind.EXPLICIT:
         return key_choice(document).names()
-    return tuple(sorted({each.key for each in document.workload.operation if each.key is not None}))
+    return tuple(
+        sorted(
+            {
+                operation.key
+                for operation in document.workload.operation
+                if operation.key is not None
+            }
+        )
+    )
 
 
 def value_bytes_of(document: Document) -> int:
@@ -147,7 +156,7 @@ def value_bytes_of(document: Document) -> int:
 
 
 def clients(document: Document) -> tuple[PlannedClient, ...]:
-    """Return the clients, each beside its home node."""
+    """Return the clients, each located at its home node."""
     workload = document.workload
     homes = nodes_of(document) if isinstance(workload.placement, str) else workload.placement
     think_ns = workload.arrival.think or 0 if workload.arrival is not None else 0
@@ -182,7 +191,7 @@ def workload(document: Document) -> Workload:
         update=update,
         read_before_write=table.read_before_write,
     )
-    given = {each.name: getattr(drawn, each.name) for each in fields(drawn)}
+    given = {field.name: getattr(drawn, field.name) for field in fields(drawn)}
     match table.kind:
         case WorkloadKind.TRANSFERS:
             return Transfers(**given)
@@ -194,14 +203,16 @@ def workload(document: Document) -> Workload:
 def update_kinds(
     document: Document, held_open: Sequence[Family] = ()
 ) -> dict[Family, OperationKind]:
-    """Return what the write of an update is on each side; empty when nothing is updated.
+    """Return the kind of write that an update uses on each side; empty without updates.
 
-    Where the transaction is ``held_open``, the store itself sees to it that nothing has changed.
+    On ``held_open`` sides a put is enough: the store's open transaction detects conflicting writes.
     """
     table, plain = document.workload, (*updates_applied(document), *held_open)
     return {
-        each: OperationKind.PUT if each in plain else OperationKind(getattr(table.update, each))
-        for each in Family
+        family: OperationKind.PUT
+        if family in plain
+        else OperationKind(getattr(table.update, family))
+        for family in Family
         if table.kind in UPDATES
     }
 
@@ -210,16 +221,18 @@ def updates_applied(document: Document) -> tuple[Family, ...]:
     """Return the sides whose store applies the updates itself."""
     table = document.workload
     return tuple(
-        each for each in Family if table.kind in UPDATES and getattr(table.update, each) == TYPE
+        family
+        for family in Family
+        if table.kind in UPDATES and getattr(table.update, family) == TYPE
     )
 
 
 def transacting(document: Document, promises: Mapping[Family, Promises]) -> tuple[Family, ...]:
-    """Return the sides whose store does the parts of a transaction together."""
+    """Return the sides whose store executes the workload's transactions atomically."""
     table = document.workload
-    listed = any(each.transaction is not None for each in table.operation)
+    listed = any(operation.transaction is not None for operation in table.operation)
     wanted = table.atomic and (listed or table.kind in TRANSACTIONS)
-    return tuple(each for each in Family if wanted and promises[each].transactions)
+    return tuple(family for family in Family if wanted and promises[family].transactions)
 
 
 def key_choice(document: Document) -> Keys:
@@ -241,30 +254,30 @@ def _arrival(document: Document) -> Arrival:
 
 def _listed(document: Document) -> Iterator[PlannedOperation]:
     sequences: Counter[str | None] = Counter()
-    found = []
-    for each in document.workload.operation:
-        sequences[each.client] += 1
-        found.append(
+    operations = []
+    for table in document.workload.operation:
+        sequences[table.client] += 1
+        operations.append(
             PlannedOperation(
-                **each.model_dump(exclude={"at"}),
-                sequence=sequences[each.client],
-                due_ns=each.at,
+                **table.model_dump(exclude={"at"}),
+                sequence=sequences[table.client],
+                due_ns=table.at,
                 with_context=document.workload.context,
             )
         )
-    found.sort(key=lambda each: each.client)  # only the order of each client counts
-    for _, parts in groupby(found, key=_request):
+    operations.sort(key=lambda operation: operation.client)  # only the order per client matters
+    for _, parts in groupby(operations, key=_request):
         yield together([*parts])
 
 
 def _request(planned: PlannedOperation) -> tuple[object, ...]:
-    """Return what operations that share a request have in common."""
+    """Return a grouping key that is equal for operations of the same request."""
     alone = planned.sequence if planned.transaction is None else None
     return planned.client, planned.transaction, planned.kind.is_write, alone
 
 
 def shape_of(fault: FaultTable) -> PartitionShape | None:
-    """Return the shape of a partition, said or implied; None when nothing implies one."""
+    """Return the explicit or implied shape of a partition; None if there is neither."""
     if fault.shape is not None:
         return fault.shape
     if fault.sides is not None:
@@ -274,30 +287,31 @@ def shape_of(fault: FaultTable) -> PartitionShape | None:
 
 def faults(document: Document) -> tuple[PlannedFault, ...]:
     """Return the faults in order of time, numbered from 1; at equal times in order of the file."""
-    ordered = sorted(document.fault, key=lambda each: each.at or 0)
+    ordered = sorted(document.fault, key=lambda fault: fault.at or 0)
     spares = spares_that_join(document)
     return tuple(
-        _fault(number, each, spares.get(id(each))) for number, each in enumerate(ordered, 1)
+        _fault(number, fault, spares.get(id(fault))) for number, fault in enumerate(ordered, 1)
     )
 
 
 def spares_that_join(document: Document) -> dict[int, str]:
-    """Return which spare each join is about, by the id of its table: the next one, if unnamed.
+    """Return the spare node of each join or replace fault, keyed by the ``id`` of its table.
 
-    A replacement takes the next one too. One for which no spare is left is not in it.
+    A join without a target, and every replace, takes the next free spare. A fault for which no
+    spare is left is omitted.
     """
-    joins = [each for each in document.fault if each.kind in (FaultKind.JOIN, FaultKind.REPLACE)]
-    joins.sort(key=lambda each: each.at or 0)
+    joins = [fault for fault in document.fault if fault.kind in (FaultKind.JOIN, FaultKind.REPLACE)]
+    joins.sort(key=lambda fault: fault.at or 0)
     named = {
-        id(each): target_text(each.target)
-        for each in joins
-        if each.kind is FaultKind.JOIN
-        and each.target is not None
-        and not isinstance(each.target, TargetTable)
+        id(fault): target_text(fault.target)
+        for fault in joins
+        if fault.kind is FaultKind.JOIN
+        and fault.target is not None
+        and not isinstance(fault.target, TargetTable)
     }
-    left = [spare for spare in spares_of(document) if spare not in named.values()]
-    others = [id(each) for each in joins if id(each) not in named]
-    return named | dict(zip(others, left, strict=False))
+    free = [spare for spare in spares_of(document) if spare not in named.values()]
+    others = [id(fault) for fault in joins if id(fault) not in named]
+    return named | dict(zip(others, free, strict=False))
 
 
 def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
@@ -334,7 +348,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
 
 
 def families_of(fault: FaultTable) -> tuple[Family, ...]:
-    """Return the sides that have the fault. Only leaders can hand over a leadership."""
+    """Return the sides that a fault affects. A leadership transfer affects only the leader side."""
     if fault.side is not None:
         return (fault.side,)
     return (Family.LEADER,) if fault.kind is FaultKind.TRANSFER else tuple(Family)
@@ -346,18 +360,18 @@ def target_text(target: str | list[str]) -> str:
 
 
 def targets_of(fault: FaultTable, spare: str | None = None) -> tuple[dict[Family, str], bool]:
-    """Return the expression for each family, and whether both sides are to get the same nodes.
+    """Return the target expression for each family, and whether both sides share the nodes.
 
-    "first-replica-of" and "coordinator-of" mean the leader where all keys have one. That is no
-    reason to hit the leader's node on the leaderless side, so they count as a target for each.
-    ``spare`` is who joins, if the fault does not say so.
+    "first-replica-of" and "coordinator-of" resolve to the leader if all keys have the same one.
+    That is no reason to target the same node on the leaderless side, so each side resolves them
+    separately. ``spare`` is the joining node, used if the fault has no target.
     """
     target, families = fault.target, families_of(fault)
     if isinstance(target, TargetTable):
-        return {each: text for each in families if (text := getattr(target, each))}, False
+        return {family: text for family in families if (text := getattr(target, family))}, False
     if target is None:
-        led = shape_of(fault) is PartitionShape.MINORITY_WITH_LEADER
-        target = "leader" if led else spare or ALL
+        needs_leader = shape_of(fault) is PartitionShape.MINORITY_WITH_LEADER
+        target = "leader" if needs_leader else spare or ALL
     text = target_text(target)
     shared = len(families) == len(Family) and parse_target(text).key is None
     return dict.fromkeys(families, text), shared
@@ -398,7 +412,10 @@ def _delay(value: int | DelayTable | None, default: Delay) -> Delay:
 
 
 def cautions(document: Document, leader: Promises) -> Iterator[str]:
-    """Yield what may decide in the place of the designs; ``leader`` is what that side promises."""
+    """Yield warnings about settings that may affect the result more than the designs do.
+
+    ``leader`` holds the guarantees of the leader side.
+    """
     needed, clients = clients_needed(document), len(clients_of(document))
     if needed is not None and clients < needed:
         assert document.workload.arrival is not None

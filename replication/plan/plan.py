@@ -1,4 +1,4 @@
-"""The plan: everything that can be decided before anything runs."""
+"""The plan: everything that can be decided before a run starts."""
 
 from collections.abc import Iterator, Mapping, Sequence
 from dataclasses import asdict, dataclass, field, replace
@@ -27,7 +27,7 @@ FORMAT = 1
 
 @dataclass(frozen=True, slots=True)
 class Plan:
-    """What both clusters are put through. Equal scenarios and seeds give equal plans."""
+    """The workload and faults for both clusters. Equal scenarios and seeds give equal plans."""
 
     name: str  # of the scenario: "leader-crash"
     title: str
@@ -37,38 +37,43 @@ class Plan:
     clients: tuple[PlannedClient, ...]  # "c1", "c2" ...
     faults: tuple[PlannedFault, ...]  # in order of time, numbered from 1
     timing: Timing
-    sync: str  # "always": a write is durable before it counts; "off": the page cache will do
+    sync: str  # "always": writes are synced before acknowledgement; "off": page cache only
     backends: Mapping[Family, BackendChoice]  # both families
     expectations: tuple[Expectation, ...]
     workload: Workload
     scenario: Mapping[str, Any]  # as parsed, overrides applied
     levels: Mapping[Family, Mapping[str, str]] = field(default_factory=dict)  # by kind of operation
     replica_counts: Mapping[str, int] = field(default_factory=dict)  # likewise
-    update_kinds: Mapping[Family, OperationKind] = field(default_factory=dict)  # of updates: put
-    updates_applied: tuple[Family, ...] = ()  # whose store applies an update, without a read before
-    transacting: tuple[Family, ...] = ()  # whose store does the parts of a transaction together
-    held_open: tuple[Family, ...] = ()  # and keeps it open until its client has written
-    spares: tuple[NodeId, ...] = ()  # nodes that are no members, until a fault lets them join
-    regions: tuple[str, ...] = ()  # to which nodes are dealt in turn; empty: all side by side
+    update_kinds: Mapping[Family, OperationKind] = field(default_factory=dict)  # default: put
+    updates_applied: tuple[Family, ...] = ()  # sides that update server-side, without a read
+    transacting: tuple[Family, ...] = ()  # sides that execute transactions atomically
+    held_open: tuple[Family, ...] = ()  # sides that keep a transaction open from reads to writes
+    spares: tuple[NodeId, ...] = ()  # nodes outside the cluster until a fault adds them
+    regions: tuple[str, ...] = ()  # assigned to nodes round-robin; empty: a single location
     round_trips: RoundTrips = field(default_factory=dict)  # between regions
     families: tuple[Family, ...] = tuple(Family)  # which sides are run
-    answer: str = ""  # a sentence with measures in it (``plan.answer``)
-    measures: tuple[str, ...] = ()  # those that the question is about, by name
-    # Where a lesson stops, what it says there, what it asks first, and what nodes show.
+    answer: str = ""  # a sentence template with metric names (see ``plan.measures``)
+    measures: tuple[str, ...] = ()  # names of the metrics that the question is about
+    # Pauses of a live lesson: (time, explanation, question shown first, what the nodes display).
     moments: tuple[tuple[int, str, str, str], ...] = ()
     room: SimulationSettings = field(default_factory=SimulationSettings)  # if it is simulated
-    remark: str = ""  # a sentence that belongs to the figures
-    cautions: tuple[str, ...] = ()  # sentences: what may spoil the comparison
+    remark: str = ""  # a caveat to show with the results
+    cautions: tuple[str, ...] = ()  # warnings about settings that may distort the comparison
     preload: bool = False  # every key is written before the load starts
     omitted_faults: tuple[PlannedFault, ...] | None = None  # None: this is not a control run
 
     def on_real_nodes(self) -> "Plan":
-        """Return the plan as it is judged there: no scenario can give them a speed."""
+        """Return the plan for real processes, whose CPU speed a scenario cannot set.
+
+        If the scenario sets one, its expectations on metrics are dropped and a caveat is added.
+        """
         if self.room.processor.request_ns == SimulationSettings().processor.request_ns:
             return self
         return replace(
             self,
-            expectations=tuple(each for each in self.expectations if each.measure is None),
+            expectations=tuple(
+                expectation for expectation in self.expectations if expectation.measure is None
+            ),
             remark="In this scenario each node has a speed of its own, which only a simulation can "
             "give it. Here they share the cores of one machine, and more nodes do less: these "
             "rates compare no designs.",
@@ -76,7 +81,7 @@ class Plan:
 
     @property
     def closed_loop(self) -> bool:
-        """Whether clients ask again as soon as they are answered, rather than at planned times."""
+        """Whether each request follows the previous response instead of a planned time."""
         return isinstance(getattr(self.workload, "arrival", None), ClosedArrival)
 
     def reads_before_writes(self, family: Family) -> bool:
@@ -103,24 +108,24 @@ class Plan:
         ]
 
     def sides(self, asked: Sequence[str]) -> tuple[Family, ...]:
-        """Return which of the sides that were asked for are run; ConfigError if none of them is."""
+        """Return the requested sides that this plan runs; raise ConfigError if there are none."""
         if unknown := [name for name in asked if name not in [*Family]]:
             expected = " or ".join(Family)
             raise ConfigError([f'"{name}" is no side, expected {expected}' for name in unknown])
-        found = tuple(family for family in map(Family, asked) if family in self.families)
-        if not found:
+        selected = tuple(family for family in map(Family, asked) if family in self.families)
+        if not selected:
             raise ConfigError([f"{self.name} is about the {self.families[0].value} side only"])
-        return found
+        return selected
 
     def operations(
         self, client_name: str, family: Family | None = None
     ) -> Iterator[PlannedOperation]:
-        """Yield what a client is to do, in order; the same whenever and wherever it is asked.
+        """Yield a client's operations in order, identical on every call and in every process.
 
         Open loops end with the load. Closed loops never end: their caller stops them. With a
         ``family`` each operation carries the consistency and the replica count that the scenario
         asks for on that side; without one it carries neither. Raises ValueError for a name that is
-        no client of this plan.
+        not a client of this plan.
         """
         names = [client.name for client in self.clients]
         operations = self.workload.operations(
@@ -139,27 +144,29 @@ class Plan:
         elif family in self.held_open:
             operations = _held_open(operations)
         update_kind = self.update_kinds.get(family, OperationKind.PUT)
-        asked = {
+        request_options = {
             kind: (kind, self.consistency(family, kind), self.replicas(family, kind))
             for kind in OperationKind
         }
 
         def shaped(planned: PlannedOperation) -> PlannedOperation:
-            kind, level, replicas = asked[planned.kind if planned.update is None else update_kind]
+            kind, level, replicas = request_options[
+                planned.kind if planned.update is None else update_kind
+            ]
             if (kind, level, replicas) == (planned.kind, None, 0):
-                return planned  # most often: a copy would cost the load driver time
+                return planned  # the common case: a copy would slow down the load driver
             return replace(planned, kind=kind, consistency=level, replicas=replicas)
 
-        for each in operations:
-            if each.also:
-                yield replace(shaped(each), also=tuple(map(shaped, each.also)))
+        for operation in operations:
+            if operation.also:
+                yield replace(shaped(operation), also=tuple(map(shaped, operation.also)))
             else:
-                yield shaped(each)
+                yield shaped(operation)
 
     def cuts_power(self, family: Family) -> bool:
-        """Return whether nodes of a side lose what they had not synced."""
-        disks = [each.disk for each in self.faults if family in each.targets]
-        return any(each is not None and each.effect is DiskEffect.LOSE_UNSYNCED for each in disks)
+        """Return whether a side has a power loss fault, which discards unsynced writes."""
+        disks = [fault.disk for fault in self.faults if family in fault.targets]
+        return any(disk is not None and disk.effect is DiskEffect.LOSE_UNSYNCED for disk in disks)
 
     def keys(self) -> tuple[str, ...]:
         """Return every key that an operation may touch: those to read back at the end."""
@@ -170,7 +177,7 @@ class Plan:
         return self.levels.get(family, {}).get(kind)
 
     def replicas(self, family: Family, kind: OperationKind) -> int:
-        """Return the R of a read or the W of a write to ask for; 0: as the cluster is set."""
+        """Return the R of a read or the W of a write to request; 0: the cluster's default."""
         return self.replica_counts.get(kind, 0) if family is Family.LEADERLESS else 0
 
     @property
@@ -183,7 +190,7 @@ class Plan:
         return places(self.regions, (*self.nodes, *self.spares), self.homes)
 
     def distances(self) -> tuple[LinkRule, ...]:
-        """Return what lies between the regions of the cluster, for nodes and clients."""
+        """Return the delay rules for links between regions, for nodes and clients."""
         return distances(self.regions, (*self.nodes, *self.spares), self.homes, self.round_trips)
 
     def fault_random(self, fault: PlannedFault) -> Random:
@@ -191,17 +198,17 @@ class Plan:
         return stream(self.seed, "fault", fault.number)
 
     def to_json(self, versions: Mapping[str, str] | None = None) -> dict[str, Any]:
-        """Return what plan.json holds; ``load.read_plan`` makes an equal plan of it.
+        """Return the contents of plan.json, from which ``load.read_plan`` rebuilds an equal plan.
 
-        The scenario and the seed are the plan; ``backends`` and ``versions`` are for the reader who
-        wants to know later which settings and which software that was.
+        The scenario and the seed determine the plan; ``backends`` and ``versions`` only document
+        the settings and software that were used.
         """
         return {
             "format": FORMAT,
             "name": self.name,
             "seed": self.seed,
             "scenario": dict(self.scenario),
-            "backends": {family.value: asdict(each) for family, each in self.backends.items()},
+            "backends": {family.value: asdict(choice) for family, choice in self.backends.items()},
             "versions": dict(versions or {}),
         }
 
@@ -211,30 +218,30 @@ def _one_by_one(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOpera
     for operation in operations:
         if operation.also:
             yield replace(operation, also=())
-            yield from (each for each in operation.also if not each.only_checks)
+            yield from (part for part in operation.also if not part.only_checks)
         else:
             yield operation
 
 
 def _held_open(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
-    """Yield the reads and the writes of a transaction as parts of one that stays open.
+    """Set ``stays_open`` on the reads and the writes of each read-write transaction.
 
-    One that only reads, or only writes, needs no such thing.
+    Read-only and write-only transactions need not stay open.
     """
-    before: PlannedOperation | None = None
+    previous: PlannedOperation | None = None
     for operation in operations:
-        if before is not None:
-            writes_now = operation.kind.is_write and not before.kind.is_write
-            goes_on = writes_now and before.transaction == operation.transaction is not None
-            yield replace(before, stays_open=before.stays_open or goes_on)
-            operation = replace(operation, stays_open=goes_on)
-        before = operation
-    if before is not None:
-        yield before
+        if previous is not None:
+            writes_now = operation.kind.is_write and not previous.kind.is_write
+            continues = writes_now and previous.transaction == operation.transaction is not None
+            yield replace(previous, stays_open=previous.stays_open or continues)
+            operation = replace(operation, stays_open=continues)
+        previous = operation
+    if previous is not None:
+        yield previous
 
 
 def _without_reads_before(operations: Iterator[PlannedOperation]) -> Iterator[PlannedOperation]:
-    """Yield each update in the place of the read that it was to be built upon."""
+    """Replace each read followed by an update with one server-side update, due at the same time."""
     read: PlannedOperation | None = None
     for operation in operations:
         if operation.update is None:

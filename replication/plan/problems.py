@@ -1,4 +1,4 @@
-"""Everything that is wrong with a scenario, gathered before anything is said."""
+"""Collects the validation errors of a scenario, so that all are reported together."""
 
 import re
 from collections.abc import Iterable, Sequence
@@ -8,7 +8,7 @@ from typing import TypeAlias
 
 from replication.errors import ConfigError
 
-# Keys and positions from the top of the file; positions count from 0, people count from 1.
+# Keys and positions from the top of the file; positions count from 0, in messages from 1.
 Path: TypeAlias = tuple[str | int, ...]
 
 _SECTIONS = (
@@ -28,60 +28,60 @@ def path_text(path: Path) -> str:
     return text
 
 
-_WORDS = re.compile(r"[-_. ]")  # of a name
-NAMED_MAX = 10  # keys that a message names when none of them can have been meant
+_WORDS = re.compile(r"[-_. ]")  # separators between the words of a name
+NAMED_MAX = 10  # most keys that a message lists when none resembles the unknown key
 
 
 class Problems:
-    """The mistakes found so far, each at its place.
+    """The errors found so far, each with its path in the file.
 
-    A check that draws on several values asks first whether they are ``sound``: a value that is
-    already complained of was replaced by a default, and would only make for a second complaint.
+    A check that depends on several values first tests whether they are ``sound``: a value that
+    already has an error was replaced by its default, and would only cause a follow-on error.
     """
 
     def __init__(self, source: str) -> None:
         self.source = source
-        self._table: Path = ()  # from which paths count
+        self._table: Path = ()  # paths are relative to this table
         self._found: list[tuple[Path, str]] = []
         self._unsound: list[Path] = []
 
     def at(self, *table: str | int) -> "Problems":
-        """Return the same problems with paths that count from a table."""
-        here = copy(self)
-        here._table = (*self._table, *table)
-        return here
+        """Return a view of the same errors with paths relative to ``table``."""
+        view = copy(self)
+        view._table = (*self._table, *table)
+        return view
 
     @property
     def top(self) -> "Problems":
-        """The same problems with paths that count from the top of the file."""
-        here = copy(self)
-        here._table = ()
-        return here
+        """A view of the same errors with paths relative to the top of the file."""
+        view = copy(self)
+        view._table = ()
+        return view
 
     def _whole(self, path: Path | str | int) -> Path:
         return (*self._table, *(path if isinstance(path, tuple) else (path,)))
 
     def add(self, path: Path | str | int, words: str) -> None:
-        """Complain of the value at ``path``."""
+        """Report an error for the value at ``path``."""
         place = path_text(self._whole(path))
         self.add_sentence(path, f"{place}: {words}" if place else words)
 
     def missing(self, path: Path | str, expected: str = "") -> None:
-        """Complain that nothing is at ``path``, unless it was dropped for another complaint."""
+        """Report a missing value, unless it was dropped because of another error."""
         if self.sound(path):
             self.add(path, f"missing, expected {expected}" if expected else "missing")
 
     def add_sentence(self, path: Path | str | int, sentence: str) -> None:
-        """Complain in a sentence that names the place itself."""
+        """Report an error whose message already names the location."""
         self._found.append((self._whole(path), sentence))
         self.excuse(path)
 
     def excuse(self, path: Path | str | int) -> None:
-        """Count the value at ``path`` as complained of: another complaint explains it."""
+        """Mark the value at ``path`` as invalid without a message: another error explains it."""
         self._unsound.append(self._whole(path))
 
     def sound(self, *paths: Path | str) -> bool:
-        """Return whether there is no complaint of these values, nor of a part or the whole."""
+        """Return whether these values, their parts and their parents are free of errors."""
         return not any(
             path[: len(bad)] == bad or bad[: len(path)] == path
             for path in map(self._whole, paths or ((),))
@@ -89,12 +89,12 @@ class Problems:
         )
 
     def lines(self) -> list[str]:
-        """Return the complaints in the order of the sections of a scenario file."""
-        ordered = sorted(self._found, key=lambda found: _position(found[0]))
+        """Return the error messages in the order of the sections of a scenario file."""
+        ordered = sorted(self._found, key=lambda problem: _position(problem[0]))
         return [f"{self.source}: {line}" for line in dict.fromkeys(line for _, line in ordered)]
 
     def raise_if_any(self) -> None:
-        """Raise a ConfigError with every complaint, if there is one."""
+        """Raise a ConfigError with all errors, if there are any."""
         if self._found:
             raise ConfigError(self.lines())
 
@@ -115,16 +115,16 @@ def one_of(words: Iterable[object]) -> str:
 
 
 def closest(word: str, known: Iterable[str]) -> str | None:
-    """Return the known word that ``word`` was probably meant to be: a similar one, or its part."""
+    """Return the known name that resembles ``word`` or contains it as a word, if any."""
     names = list(known)
     similar = get_close_matches(word, names, n=1)
     return next(
-        iter([*similar, *(each for each in names if word.lower() in _WORDS.split(each))]), None
+        iter([*similar, *(name for name in names if word.lower() in _WORDS.split(name))]), None
     )
 
 
 def unknown_key(key: str, known: Sequence[str]) -> str:
-    """Return the complaint of a key that a table does not have."""
+    """Return the error message for a key that a table does not have."""
     meant = closest(key, known)
     if meant is not None:
         return f'unknown key; did you mean "{meant}"?'
@@ -135,8 +135,8 @@ def unknown_key(key: str, known: Sequence[str]) -> str:
 
 def key_called(name: str, keys: Iterable[str]) -> str | None:
     """Return the path that ends in ``name``, the shortest if there are several."""
-    found = [each for each in keys if each.rpartition(".")[2] == name]
-    return min(found, key=lambda each: each.count("."), default=None)
+    matches = [key for key in keys if key.rpartition(".")[2] == name]
+    return min(matches, key=lambda key: key.count("."), default=None)
 
 
 def hint_at(word: str, known: Iterable[str]) -> str:

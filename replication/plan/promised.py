@@ -1,7 +1,7 @@
-"""What a cluster guarantees to the requests of a plan.
+"""The guarantees that a cluster gives to the requests of a plan.
 
-Settings say how many replicas a request waits for if it names no level. Where requests name one,
-that decides whether their quorums overlap.
+The settings define how many replicas a request waits for by default. If requests name a consistency
+level, that level decides whether their quorums overlap.
 """
 
 from collections.abc import Iterator
@@ -14,17 +14,19 @@ from replication.plan.plan import Plan
 from replication.promises import LOCAL_QUORUM, Promises
 from replication.protocol import Backend, Family
 
-_WEAK_LEVELS = ("local", "one")  # of a read, where there is one order for each key
+_WEAK_LEVELS = ("local", "one")  # read levels that allow stale reads despite a total order per key
 
 
 def promised(plan: Plan, family: Family, backend: Backend) -> Promises:
-    """Return the promises of a side; ``r`` and ``w`` are those of its settings."""
-    found = _under_its_faults(plan, family, _at_its_levels(plan, family, backend))
-    is_synced = found.synced and (plan.sync == "always" or backend.engine is not None)
+    """Return the guarantees of a side; ``r`` and ``w`` are those of its settings."""
+    guarantees = _under_its_faults(plan, family, _at_its_levels(plan, family, backend))
+    is_synced = guarantees.synced and (plan.sync == "always" or backend.engine is not None)
     if is_synced or not plan.cuts_power(family):
-        return found
-    sentence = f"{found.sentence} A power cut takes acknowledged writes that were not synced yet."
-    return replace(found, sentence=sentence, durable=False, fresh=False, overlap=False)
+        return guarantees
+    sentence = (
+        f"{guarantees.sentence} A power cut takes acknowledged writes that were not synced yet."
+    )
+    return replace(guarantees, sentence=sentence, durable=False, fresh=False, overlap=False)
 
 
 def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
@@ -33,7 +35,7 @@ def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
     level = plan.consistency(family, OperationKind.GET)
     if own.one_order and level in _WEAK_LEVELS:
         return replace(own, sentence=f'{own.sentence} Reads ask for "{level}", and may be stale.')
-    if not {"r", "w"} <= {each.name for each in fields(settings)}:
+    if not {"r", "w"} <= {setting.name for setting in fields(settings)}:
         return own
     reads, writes = quorums(plan, family, own)
     if 0 < own.n_per_region < own.n and local_kinds(plan, family) == plan.workload.asked:
@@ -45,8 +47,10 @@ def _at_its_levels(plan: Plan, family: Family, backend: Backend) -> Promises:
         return replace(own, sentence=sentence, fresh=False, overlap=region.overlap)
     if (reads, writes) == (own.r, own.w):
         return own
-    asked = backend.promises(replace(settings, r=reads, w=writes), members)
-    return replace(own, sentence=asked.sentence, fresh=asked.fresh, overlap=asked.overlap)
+    requested = backend.promises(replace(settings, r=reads, w=writes), members)
+    return replace(
+        own, sentence=requested.sentence, fresh=requested.fresh, overlap=requested.overlap
+    )
 
 
 def _under_its_faults(plan: Plan, family: Family, own: Promises) -> Promises:
@@ -90,17 +94,17 @@ def quorums(plan: Plan, family: Family, own: Promises) -> tuple[int, int]:
 
 
 def _of_transactions(plan: Plan, family: Family, own: Promises) -> Promises:
-    """Return what is left of the promise if the load does not ask for all of it."""
+    """Weaken the transaction guarantees if the workload does not use them fully."""
     if own.transactions and family not in plan.transacting:
         return replace(own, transactions=False)
-    checks = family not in plan.held_open  # else the store watches over what was read
+    checks = family not in plan.held_open  # else the store itself tracks the read set
     if checks and isinstance(plan.workload, Pairs) and not plan.workload.check_all:
         return replace(own, isolation="snapshot-isolation")
     return own
 
 
 def _asked(plan: Plan, family: Family, own: Promises, *kinds: OperationKind) -> Iterator[int]:
-    """Yield how many replicas the requests of these kinds wait for, as far as the plan has any."""
+    """Yield the replica count that requests wait for, for each of ``kinds`` in the workload."""
     for kind in kinds:
         if kind in plan.workload.asked:
             level = plan.consistency(family, kind)

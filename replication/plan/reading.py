@@ -1,4 +1,4 @@
-"""Reading the tables of a file, with every mistake in plain words."""
+"""Validates the tables of a file and turns pydantic errors into readable messages."""
 
 import json
 from collections.abc import Iterator, Mapping
@@ -43,59 +43,59 @@ def read_document(raw: Mapping[str, Any], problems: Problems) -> ScenarioDocumen
 
 
 def read_table(kind: type[T], raw: Mapping[str, Any], here: Problems) -> T:
-    """Return the table with all sound values of ``raw``; the others have their defaults.
+    """Return the table with the valid values of ``raw`` and defaults for the others.
 
-    Every mistake is added to ``here``, the problems of the table.
+    Every error is added to ``here``, whose paths are relative to the table.
     """
-    sound = deepcopy(dict(raw))
-    for place, value in list(_odd_values(sound, ())):
+    valid = deepcopy(dict(raw))
+    for place, value in list(_odd_values(valid, ())):
         here.add(place, f"{shown(value)} cannot be used here, expected text or a number")
-        _prune(sound, place, a_table=False)
-    told = False
+        _prune(valid, place, a_table=False)
+    reported = False
     while True:
         try:
-            return kind.model_validate_json(json.dumps(sound))
+            return kind.model_validate_json(json.dumps(valid))
         except ValidationError as error:
             details = error.errors(include_url=False)
-        tables = deepcopy(sound)
+        tables = deepcopy(valid)
         for detail in details:
-            if told:  # The rest of a table may not be valid any more: then it is removed too.
-                sound.pop(str(detail["loc"][0]), None)
+            if reported:  # Pruning made the rest of this table invalid, so remove it too.
+                valid.pop(str(detail["loc"][0]), None)
                 continue
             place = _path_in(tables, detail["loc"])
             if detail["type"] == "missing":
                 place = (*place, detail["loc"][-1])
             _complain(kind, place, detail, here)
-            _prune(sound, place, a_table=detail["type"] == "model_type")
-        told = True
+            _prune(valid, place, a_table=detail["type"] == "model_type")
+        reported = True
 
 
 def _odd_values(value: Any, path: Path) -> Iterator[tuple[Path, Any]]:
     """Yield values that TOML allows and a scenario cannot use: dates, times, nan and inf."""
     if isinstance(value, dict):
-        for key, each in value.items():
-            yield from _odd_values(each, (*path, key))
+        for key, item in value.items():
+            yield from _odd_values(item, (*path, key))
     elif isinstance(value, list):
-        for index, each in enumerate(value):
-            yield from _odd_values(each, (*path, index))
+        for index, item in enumerate(value):
+            yield from _odd_values(item, (*path, index))
     elif isinstance(value, date | time) or (isinstance(value, float) and not isfinite(value)):
         yield path, value
 
 
 def _path_in(tables: Any, location: tuple[int | str, ...]) -> Path:
-    """Return the place of a pydantic error in the file, without names of alternatives."""
+    """Return the path of a pydantic error in the file, without the tags of union members."""
     path: list[str | int] = []
-    here = tables
+    current = tables
     for part in location:
-        inside = part in here if isinstance(here, dict) else isinstance(here, list)
-        if inside and isinstance(part, int if isinstance(here, list) else str):
+        inside = part in current if isinstance(current, dict) else isinstance(current, list)
+        if inside and isinstance(part, int if isinstance(current, list) else str):
             path.append(part)
-            here = here[part]
+            current = current[part]
     return tuple(path)
 
 
 def _prune(tables: Any, path: Path, a_table: bool) -> None:
-    """Remove the value at ``path``, or the list that it is in, but never shift a table."""
+    """Remove the value at ``path`` or the list containing it; listed tables keep their index."""
     last = len(path) - 1
     while not a_table and isinstance(path[last], int):
         last -= 1
@@ -111,16 +111,16 @@ def _prune(tables: Any, path: Path, a_table: bool) -> None:
 
 
 def _complain(kind: type[Section], place: Path, detail: ErrorDetails, here: Problems) -> None:
-    """Tell a pydantic error."""
+    """Report a pydantic error."""
     name, value, of_scenario = path_text(place), detail["input"], kind is ScenarioDocument
-    is_list = any(each.startswith(f"{name}[1].") for each in scenario_keys())
+    is_list = any(key.startswith(f"{name}[1].") for key in scenario_keys())
     if detail["type"] == "extra_forbidden":
         _complain_of_key(kind, place, here)
     elif of_scenario and isinstance(value, dict) and is_list:
         here.add(place, f"one table, write [[{name}]] with double brackets")
     elif of_scenario and name in ("leader", "leaderless"):
-        words = f'{shown(value)} is no table of settings; did you mean "cluster.{name}"?'
-        here.add(place, words)
+        message = f'{shown(value)} is no table of settings; did you mean "cluster.{name}"?'
+        here.add(place, message)
     else:
         here.add(place, _complaint(detail["type"], detail.get("ctx", {}), value))
 
@@ -160,7 +160,7 @@ def _limit(value: float) -> str:
 def _complain_of_key(kind: type[Section], place: Path, here: Problems) -> None:
     *parents, key = place
     if kind is ScenarioDocument and key != "kind":  # many tables have a kind
-        nearby = [each for each in scenario_keys() if parents and each.startswith(f"{parents[0]}.")]
+        nearby = [path for path in scenario_keys() if parents and path.startswith(f"{parents[0]}.")]
         elsewhere = key_called(str(key), nearby) or key_called(str(key), scenario_keys())
         if elsewhere is not None:
             here.add(place, f'unknown key; did you mean "{elsewhere}"?')

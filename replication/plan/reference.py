@@ -1,6 +1,6 @@
-"""The tables of a scenario file as ``replication settings`` prints them: lines of such a file.
+"""The scenario reference that ``replication settings`` prints, formatted as a scenario file.
 
-A key without a default is commented out and has an example.
+A key without a default is commented out and shown with an example value.
 """
 
 import re
@@ -19,7 +19,7 @@ from replication.plan.units import fraction, percentile, toml_value
 from replication.protocol import Backend, Settings
 
 WIDTH = 99
-ASSIGNMENT_WIDTH_MAX = 44  # of the column before the meanings
+ASSIGNMENT_WIDTH_MAX = 44  # of the ``key = value`` column, left of the descriptions
 
 
 @dataclass(frozen=True, slots=True)
@@ -31,33 +31,33 @@ class Key:
 
     @property
     def assignment(self) -> str:
-        """The key and its value, as in a file."""
+        """The key and its value as a line of TOML."""
         return f"{'' if self.is_set else '# '}{self.name} = {toml_value(self.value)}"
 
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    path: str  # "workload.arrival"; empty: the top of the file
+    path: str  # "workload.arrival"; empty for the top level
     meaning: str
     keys: tuple[Key, ...]
     is_list: bool = False
 
     def lines(self) -> Iterator[str]:
-        """Yield the table as in a file, with the meaning of each key."""
+        """Yield the table as lines of TOML, with each key's description as a comment."""
         heading = f"[[{self.path}]]" if self.is_list else f"[{self.path}]"
         rows = [(heading, self.meaning)] if self.path else []
-        rows += [(each.assignment, each.meaning) for each in self.keys]
+        rows += [(key.assignment, key.meaning) for key in self.keys]
         column = max(len(left) for left, _ in rows if len(left) <= ASSIGNMENT_WIDTH_MAX)
         for left, meaning in rows:
-            room = max(column, len(left))
-            first, *more = textwrap.wrap(meaning, WIDTH - room - 6, break_on_hyphens=False)
-            yield f"{left:{room}}  # {first}"
-            yield from (f"{'':{room}}  #   {each}" for each in more)
+            width = max(column, len(left))
+            first, *more = textwrap.wrap(meaning, WIDTH - width - 6, break_on_hyphens=False)
+            yield f"{left:{width}}  # {first}"
+            yield from (f"{'':{width}}  #   {line}" for line in more)
 
 
 def all_tables(backends: Iterable[Backend]) -> list[Table]:
     """Return the tables of a scenario file, and the settings of each backend."""
-    ordered = sorted(backends, key=lambda each: (each.family, each.name))
+    ordered = sorted(backends, key=lambda backend: (backend.family, backend.name))
     return [*scenario_tables(), *map(backend_table, ordered)]
 
 
@@ -70,9 +70,9 @@ def scenario_tables() -> list[Table]:
 def scenario_keys() -> tuple[str, ...]:
     """Return the path of every key of a scenario file in order: "run.seed", "fault[1].at"."""
     return tuple(
-        f"{each.path}{'[1]' if each.is_list else ''}.{key.name}".removeprefix(".")
-        for each in scenario_tables()
-        for key in each.keys
+        f"{table.path}{'[1]' if table.is_list else ''}.{key.name}".removeprefix(".")
+        for table in scenario_tables()
+        for key in table.keys
     )
 
 
@@ -91,8 +91,8 @@ def _tables(model: type[Section], path: str, *, is_list: bool) -> Iterator[Table
             meaning = _with_choices(key.description or "", key.annotation)
             keys.append(Key(name, value, not key.examples, meaning))
     if keys:
-        words = (model.__doc__ or "").partition("\n")[0].partition(": ")[2]
-        yield Table(path, words.rstrip(".").replace("``", ""), tuple(keys), is_list)
+        description = (model.__doc__ or "").partition("\n")[0].partition(": ")[2]
+        yield Table(path, description.rstrip(".").replace("``", ""), tuple(keys), is_list)
     yield from inner
 
 
@@ -102,28 +102,28 @@ def keys_of(model: type[Section]) -> dict[str, FieldInfo]:
 
 
 def table_in(annotation: Any) -> type[Section] | None:
-    """Return the table that a key has as its value, or in it, however deep."""
+    """Return the ``Section`` type in a key's annotation, at any depth; None if there is none."""
     if isinstance(annotation, type) and issubclass(annotation, Section):
         return annotation
     return next(filter(None, map(table_in, get_args(annotation))), None)
 
 
 def backend_table(backend: Backend) -> Table:
-    """Return the settings of a backend; of a model those that it sets, documented or fitted."""
+    """Return the settings of a backend; for a model, only its documented or fitted presets."""
     model, keys = backend.model, setting_keys(backend.settings_type)
     if model is None:
         return Table(f"{backend.family}.{backend.name}", backend.title, keys)
     source = dict.fromkeys(model.fitted, "fitted") | dict.fromkeys(model.documented, "documented")
     preset = tuple(
-        Key(each.name, model.presets[each.name], True, f"{each.meaning} ({source[each.name]})")
-        for each in keys
-        if each.name in model.presets
+        Key(key.name, model.presets[key.name], True, f"{key.meaning} ({source[key.name]})")
+        for key in keys
+        if key.name in model.presets
     )
     return Table(f'{backend.family}."{backend.name}"', backend.title, preset)
 
 
 def setting_keys(kind: type[Settings]) -> tuple[Key, ...]:
-    return next((each.keys for each in _tables(settings_table(kind), "", is_list=False)), ())
+    return next((table.keys for table in _tables(settings_table(kind), "", is_list=False)), ())
 
 
 _PERCENTAGE_PARSERS = {"fraction": fraction, "percentile": percentile}  # by unit of a setting
@@ -133,57 +133,57 @@ _PERCENTAGE_PARSERS = {"fraction": fraction, "percentile": percentile}  # by uni
 def settings_table(kind: type[Settings]) -> type[Section]:
     defaults, hints = kind(), get_type_hints(kind)
     keys: dict[str, Any] = {}
-    for each in fields(kind):
-        default = getattr(defaults, each.name)
-        value = entry(default, each.metadata.get("meaning", ""), each.metadata.get("example"))
-        is_duration = each.name.endswith("_ns")
-        hint = Duration | None if is_duration else hints[each.name]
-        if unit := each.metadata.get("unit"):
+    for setting in fields(kind):
+        default = getattr(defaults, setting.name)
+        value = entry(default, setting.metadata.get("meaning", ""), setting.metadata.get("example"))
+        is_duration = setting.name.endswith("_ns")
+        hint = Duration | None if is_duration else hints[setting.name]
+        if unit := setting.metadata.get("unit"):
             hint = Annotated[hint, BeforeValidator(_PERCENTAGE_PARSERS[unit])]
-        keys[each.name.removesuffix("_ns")] = (hint, value)
+        keys[setting.name.removesuffix("_ns")] = (hint, value)
     return create_model(kind.__name__, __base__=Section, **keys)
 
 
 def _with_choices(meaning: str, hint: Any) -> str:
-    """Return ``meaning`` followed by the possible words, unless it names them all."""
+    """Return ``meaning`` followed by the allowed values, unless it already names them all."""
     choices = list(_choices(hint))
-    if all(each in meaning for each in choices):
+    if all(choice in meaning for choice in choices):
         return meaning
     return f"{meaning} ({', '.join(choices)})"
 
 
 def _choices(hint: Any) -> Iterator[str]:
     if isinstance(hint, type) and issubclass(hint, Enum):
-        yield from (str(each.value) for each in hint)
+        yield from (str(member.value) for member in hint)
     elif get_origin(hint) is Literal:
         yield from map(str, get_args(hint))
     else:
-        for each in get_args(hint):
-            yield from _choices(each)
+        for argument in get_args(hint):
+            yield from _choices(argument)
 
 
 _POSITION = re.compile(r"\[[0-9]+\]")
 
 
 def part_of(tables: Sequence[Table], part: str) -> list[Table]:
-    """Return the tables called ``part``, by their path or its end, and the tables inside them.
+    """Return the tables whose path equals or ends in ``part``, and their subtables.
 
-    If there is none, ``part`` is a key: return the tables that have it, with no other keys. It may
-    be the path of a value as messages have it: "fault[2].at", "workload.mix.get".
+    If there are none, ``part`` is taken as a key: return the tables that have it, reduced to that
+    key. It may be a path as shown in error messages: "fault[2].at", "workload.mix.get".
     """
     part = _POSITION.sub("", part)
-    named = [each.path for each in tables if f".{each.path}".endswith(f".{part}")]
-    found = [
-        each for each in tables if any(f"{each.path}.".startswith(f"{name}.") for name in named)
+    named = [table.path for table in tables if f".{table.path}".endswith(f".{part}")]
+    matches = [
+        table for table in tables if any(f"{table.path}.".startswith(f"{name}.") for name in named)
     ]
-    return found or [
-        Table(each.path, each.meaning, (key,), each.is_list)
-        for each in tables
-        for key in each.keys
-        if _is_called(f"{each.path}.{key.name}".removeprefix("."), part)
+    return matches or [
+        Table(table.path, table.meaning, (key,), table.is_list)
+        for table in tables
+        for key in table.keys
+        if _is_called(f"{table.path}.{key.name}".removeprefix("."), part)
     ]
 
 
 def _is_called(key: str, part: str) -> bool:
-    """Return whether ``part`` is the path of a key, the end of it, or leads into its value."""
+    """Return whether ``part`` is the path of ``key``, a suffix of it, or a path into its value."""
     return f".{key}".endswith(f".{part}") or part.startswith(f"{key}.")

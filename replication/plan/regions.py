@@ -1,9 +1,9 @@
-"""Round trips between regions of public clouds, and how far that puts nodes and clients apart.
+"""Round-trip times between public cloud regions, and the resulting link delays.
 
 Medians between regions of Microsoft Azure over the 30 days to 2 July 2026, the two directions
 averaged. Source: "Azure network round-trip latency statistics" (learn.microsoft.com/azure/
-networking/azure-network-latency; CC BY 4.0). Other clouds are in the same towns, or near them, and
-their cables take much the same ways. ``round_trips`` of a scenario has one's own figures.
+networking/azure-network-latency; CC BY 4.0). Other providers are in or near the same cities and
+use similar routes. A scenario can give its own values in ``round_trips``.
 """
 
 from collections.abc import Iterable, Iterator, Mapping, Sequence
@@ -15,7 +15,7 @@ from replication.protocol import NodeId
 
 SOURCE = "medians that Microsoft measured between its regions in June 2026"
 
-# Milliseconds there and back, from each region to those above it. Half of it is taken each way.
+# Round trips in milliseconds from each region to those listed above it. One way takes half.
 ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {
     "us-east": (),
     "us-west": (78,),
@@ -32,7 +32,7 @@ ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {
     "kr-central": (193, 126, 238, 245, 31, 67, 287, 131, 239, 239, 260, 122),
 }
 
-# What people call them: the town, then the names of Amazon, Google and Microsoft.
+# Aliases of each region: the city, then its names at Amazon, Google and Microsoft.
 CALLED: dict[str, tuple[str, ...]] = {
     "us-east": ("Virginia", "us-east-1", "us-east4", "eastus"),
     "us-west": ("Oregon", "us-west-2", "us-west1", "westus2"),
@@ -51,12 +51,12 @@ CALLED: dict[str, tuple[str, ...]] = {
 
 
 def regions() -> list[str]:
-    """Return every region that has a place in the table, sorted."""
+    """Return the built-in regions, sorted."""
     return sorted(ROUND_TRIP_MS)
 
 
 def region_called(name: str) -> str | None:
-    """Return the region of the table that somebody means, None if it is none of them."""
+    """Return the built-in region with this name or alias; None if there is none."""
     wanted = _plain(name)
     for region, names in CALLED.items():
         if wanted in map(_plain, (region, *names)):
@@ -65,25 +65,25 @@ def region_called(name: str) -> str | None:
 
 
 def _plain(name: str) -> str:
-    return "".join(each for each in name.casefold() if each.isalnum())
+    return "".join(char for char in name.casefold() if char.isalnum())
 
 
-# So many may an operation take: to the node and back, and twice from there to others, since a
-# leader confirms a read with a round of messages, which may have to wait for the one under way.
+# Most round trips per operation: one from client to node and two between nodes, since a leader
+# confirms a read with a round of messages, which may have to wait for the round in progress.
 ROUND_TRIPS = 3
 
-RoundTrips: TypeAlias = Mapping[tuple[str, str], int]  # nanoseconds there and back
+RoundTrips: TypeAlias = Mapping[tuple[str, str], int]  # nanoseconds, by pair of regions
 
 
 def round_trips(own: Mapping[str, Mapping[str, int]]) -> RoundTrips:
-    """Return those of the table above, and those of a scenario, which come first."""
-    found = {
-        (one, other): each * 1_000_000
+    """Return the built-in round trips merged with a scenario's ``own``, which take precedence."""
+    built_in = {
+        (one, other): ms * 1_000_000
         for one, row in ROUND_TRIP_MS.items()
-        for other, each in zip(ROUND_TRIP_MS, row, strict=False)
+        for other, ms in zip(ROUND_TRIP_MS, row, strict=False)
     }
     given = {(one, other): ns for one, others in own.items() for other, ns in others.items()}
-    return _in_both_directions(found) | _in_both_directions(given)
+    return _in_both_directions(built_in) | _in_both_directions(given)
 
 
 def _in_both_directions(trips: RoundTrips) -> dict[tuple[str, str], int]:
@@ -96,18 +96,18 @@ def unknown_pairs(named: Sequence[str], known: RoundTrips) -> Iterator[tuple[str
 
 
 def longest_round_trip_ns(named: Sequence[str], known: RoundTrips) -> int:
-    """Return the longest round trip between two of the regions, as far as they are known."""
+    """Return the longest round trip between two of the regions, ignoring unknown pairs."""
     return max((known.get(pair, 0) for pair in combinations(dict.fromkeys(named), 2)), default=0)
 
 
 def places(
     named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId]
 ) -> dict[str, str]:
-    """Return the region of everybody: nodes are dealt to them in turn, clients are at home."""
+    """Return the region of every node (assigned round-robin) and client (that of its home node)."""
     if not named:
         return {}
-    found = {node: named[number % len(named)] for number, node in enumerate(nodes)}
-    return found | {client: found[home] for client, home in clients.items()}
+    node_regions = {node: named[number % len(named)] for number, node in enumerate(nodes)}
+    return node_regions | {client: node_regions[home] for client, home in clients.items()}
 
 
 def is_region(name: str, placement: Mapping[str, str]) -> bool:
@@ -134,7 +134,7 @@ def expand_regions(
 def distances(
     named: Sequence[str], nodes: Sequence[NodeId], clients: Mapping[str, NodeId], known: RoundTrips
 ) -> tuple[LinkRule, ...]:
-    """Return what the regions add to every link, each way half of the round trip."""
+    """Return a rule for every link between regions, which delays by half the round trip."""
     region = places(named, nodes, clients)
     return tuple(
         LinkRule(one, other, delay_ns=known[region[one], region[other]] // 2)

@@ -1,7 +1,7 @@
-"""What a simulated machine room is like; the defaults resemble node processes on one machine.
+"""The simulated hardware; the defaults resemble node processes on one machine.
 
-Everything here is a figure of the world, not of a protocol: delays (four distributions, in integer
-nanoseconds), disks, processors, clocks.
+These parameters describe the environment, not a protocol: delays (four distributions, in integer
+nanoseconds), disks, processors and clocks.
 """
 
 from collections.abc import Callable
@@ -17,7 +17,7 @@ Sampler: TypeAlias = Callable[[], int]
 
 @dataclass(frozen=True, slots=True)
 class Constant:
-    """Always the same."""
+    """A fixed delay."""
 
     value_ns: int
 
@@ -29,7 +29,7 @@ class Constant:
 
 @dataclass(frozen=True, slots=True)
 class Uniform:
-    """Anything between the bounds, both included, equally likely."""
+    """A delay distributed uniformly between the bounds, both inclusive."""
 
     low_ns: int
     high_ns: int
@@ -41,7 +41,7 @@ class Uniform:
 
 @dataclass(frozen=True, slots=True)
 class Exponential:
-    """A floor and on top of it a wait without memory: the queue of a lightly loaded switch."""
+    """A minimum plus an exponential wait, as in the queue of a lightly loaded switch."""
 
     floor_ns: int
     mean_extra_ns: int
@@ -53,7 +53,7 @@ class Exponential:
 
 @dataclass(frozen=True, slots=True)
 class Lognormal:
-    """Most near the median, now and then much longer: disks, and networks of many hops.
+    """A delay with a long tail, as of disks and of networks with many hops.
 
     p99 is median times e^(2.33 sigma): sigma 0.3 gives 2.0, sigma 0.5 gives 3.2.
     """
@@ -74,14 +74,14 @@ MICROSECOND_NS = 1_000
 
 @dataclass(frozen=True, slots=True)
 class NetworkSettings:
-    """Delays are one way. A stream between two nodes keeps its order unless ``reorder`` says no.
+    """The simulated network. Delays are one way; links are FIFO unless ``reorder`` is set.
 
-    ``loss``, ``duplicate`` and ``reorder`` are probabilities per message between nodes, all the
-    time; link faults of the plan come on top. A reordered message is held back by up to
-    ``reorder_hold_ns`` while later ones pass. When a node restarts, a share ``replay`` of the last
-    messages to it come again. ``bandwidth_bytes_per_second`` is per link, 0 for no limit. What lies
-    between regions comes from the plan.
-    ``count_bytes`` measures messages for the history; without it bytes are reported as 0.
+    ``loss``, ``duplicate`` and ``reorder`` are probabilities per message between nodes and apply
+    throughout the run, in addition to the link faults of the plan. A reordered message is held back
+    by up to ``reorder_hold_ns`` while later ones pass. When a node restarts, the fraction
+    ``replay`` of the last messages to it is delivered again. ``bandwidth_bytes_per_second`` is per
+    link, 0 for no limit. Delays between regions come from the plan. ``count_bytes`` measures
+    message sizes for the history; without it bytes are reported as 0.
     """
 
     within: Delay = Exponential(90 * MICROSECOND_NS, 40 * MICROSECOND_NS)
@@ -110,14 +110,14 @@ class DiskSettings:
 
 @dataclass(frozen=True, slots=True)
 class ProcessorSettings:
-    """What a node's one thread pays: per turn, per message of a peer, per operation of a client.
+    """The CPU cost on a node's single thread: per event loop turn, peer message and request.
 
-    A turn begins ``turn_ns`` after the first input of it has arrived and takes along what arrived
-    until then. Effects leave at the end of the turn; inputs wait while it lasts, so a node that is
-    asked more than ``1 / request_ns`` saturates. ``requests_max`` bounds the operations
-    that are accepted and not answered, ``messages_max`` the frames that wait for a turn. Peers give
-    up a connection that takes nothing for ``stall_ns``, and find a process that has come (back)
-    within ``reconnect_ns``; what they send in between is lost.
+    A turn begins ``turn_ns`` after its first input arrives and handles all inputs received by then.
+    Its effects are emitted when it ends, and new inputs wait until then, so a node saturates at a
+    request rate of ``1 / request_ns``. ``requests_max`` bounds the operations accepted but not yet
+    answered, ``messages_max`` the frames waiting for a turn. Peers close a connection that accepts
+    no data for ``stall_ns``, and connect to a started or restarted process within ``reconnect_ns``;
+    messages sent in between are lost.
     """
 
     turn_ns: int = 100 * MICROSECOND_NS
@@ -129,7 +129,7 @@ class ProcessorSettings:
     reconnect_ns: int = 80 * MILLISECOND_NS
     start_ns: int = 350 * MILLISECOND_NS  # from exec to serving, of a restarted process
     start_jitter_ns: int = 100 * MILLISECOND_NS
-    start_spread_ns: int = 5 * MILLISECOND_NS  # within which the members of a cluster start
+    start_spread_ns: int = 5 * MILLISECOND_NS  # all members start within this interval
 
 
 @dataclass(frozen=True, slots=True)

@@ -1,4 +1,4 @@
-"""A scenario: a file's tables, judged as a whole and compiled into a plan."""
+"""Validates the tables of a scenario file as a whole and compiles them into a plan."""
 
 from collections.abc import Callable, Collection, Mapping, Sequence
 from copy import deepcopy
@@ -26,13 +26,13 @@ from replication.protocol import Family
 
 @dataclass(frozen=True, slots=True)
 class Scenario:
-    """A scenario without mistakes. ``plan`` has the scenario's own seed; see ``make_plan``."""
+    """A validated scenario. ``plan`` has the scenario's own seed; see ``make_plan``."""
 
     name: str
     plan: Plan
-    variants: tuple[str, ...] = ()  # names; a scenario that has some is run as each of them
-    apart: tuple[str, ...] = ()  # of variants that are only run when they are asked for
-    source: str = ""  # the name or path that it was loaded by, and what was changed then
+    variants: tuple[str, ...] = ()  # names; a scenario with variants runs once per variant
+    apart: tuple[str, ...] = ()  # names of variants that run only when selected by name
+    source: str = ""  # the name or path that it was loaded by
     overrides: tuple[str, ...] = ()
     unused: Mapping[SettingPath, str] = field(default_factory=dict)  # settings, with the reason
 
@@ -51,7 +51,7 @@ class Scenario:
 
 
 def make_plan(scenario: Scenario, seed: int | None = None) -> Plan:
-    """Return the plan of a scenario for a seed; None is the seed that the scenario gives itself.
+    """Return the plan of a scenario for a seed; None selects the scenario's own seed.
 
     Raises ValueError for a seed outside 0 to 2**63 - 1.
     """
@@ -73,9 +73,10 @@ def read_scenario(
 ) -> Scenario:
     """Return the scenario that the tables ``raw`` describe.
 
-    Raises ConfigError with every problem, each as ``source: path: words``. The names of checks and
-    measures belong to the analysis: ``measure_problem`` says what is wrong with a path into its
-    findings. Where they are None, expectations may name anything.
+    Raises ConfigError with every problem, each as ``source: path: message``. The analysis defines
+    the names of checks and metrics, so the caller passes them in: ``known_checks`` lists the
+    checks, and ``measure_problem`` returns the error for an invalid metric path. If either is None,
+    expectations may use any name of that kind.
     """
     problems = Problems(source)
     document = with_resolved_regions(read_document(raw, problems))
@@ -84,7 +85,7 @@ def read_scenario(
     backends = read_backends(document, problems, find)
     check_workload(document, problems, backends)
     check_faults(document, problems)
-    names = [each.name for each in document.variant]
+    names = [table.name for table in document.variant]
     for index, variant in enumerate(names):
         if variant in names[:index]:
             problems.add(("variant", index, "name"), f'"{variant}" is there already')
@@ -93,16 +94,16 @@ def read_scenario(
     leader = backends[Family.LEADER]
     promises = {family: backends[family].promises for family in Family}
     transacting = parts.transacting(document, promises)
-    held_open = tuple(each for each in transacting if promises[each].open_transactions)
+    held_open = tuple(family for family in transacting if promises[family].open_transactions)
     times = factor(leader, document.fault)
     if times > 1:
         document = stretched(document, times)
     if times > 1 and leader.backend.engine is not None:
-        # The author had systems in mind that replace their leader sooner.
+        # The scenario's bounds on durations assume a faster failover.
         expectations = tuple(
-            each
-            for each in expectations
-            if each.side is not Family.LEADER or not unit_ns(each.measure or "")
+            expectation
+            for expectation in expectations
+            if expectation.side is not Family.LEADER or not unit_ns(expectation.measure or "")
         )
     run = document.run
     assert document.title is not None
@@ -135,38 +136,41 @@ def read_scenario(
         answer=document.answer,
         remark=remark(leader, times),
         measures=tuple(document.measures),
-        moments=tuple(sorted((each.at, each.say, each.ask, each.show) for each in document.moment)),
+        moments=tuple(
+            sorted((moment.at, moment.say, moment.ask, moment.show) for moment in document.moment)
+        ),
         room=parts.room(document.simulation),
         cautions=tuple(parts.cautions(document, leader.promises)),
     )
     if run.control:
         plan = plan.as_control()
-    apart = tuple(each.name for each in document.variant if each.apart)
-    return Scenario(name, plan, tuple(each for each in names if each not in apart), apart)
+    apart = tuple(table.name for table in document.variant if table.apart)
+    return Scenario(name, plan, tuple(variant for variant in names if variant not in apart), apart)
 
 
-# Scenarios give a cluster two or three seconds to replace its leader, and some systems that are
-# modelled need a minute. For these, load and faults last longer by one factor. The number of
-# operations stays the same, as do client timeouts, delays and clocks. A simulation takes hardly
-# longer.
+# Scenarios allow two or three seconds for a failover, but some modelled systems need a minute. For
+# these, the load and the faults are stretched by a common factor. The number of operations stays
+# the same, as do client timeouts, delays and clocks, so a simulation takes hardly any longer.
 SECOND_NS = 1_000_000_000
-FAILOVER_NS = 2_500_000_000  # the time that scenarios give it
+FAILOVER_NS = 2_500_000_000  # the failover time that scenarios allow
 PAUSE_NS = 10_000_000  # between two operations of a client in a closed loop, at least
 _Section = TypeVar("_Section", bound=Section)
 
 
 def factor(leader: Chosen, faults: Sequence[FaultTable]) -> int:
-    """Return how many times as long the scenario has to last."""
+    """Return the factor by which the scenario must be stretched for a failover to complete."""
     needed_ns = replaced_ns(leader)
     if leader.backend.model is not None:
         return max(1, ceil(needed_ns / FAILOVER_NS))
-    # A real one whose machine is back sooner is not replaced at all.
-    lasting = [each.for_ or (each.until or 0) - (each.at or 0) for each in faults]
-    return max([1, *(ceil(needed_ns / each) for each in lasting if each > 0)])
+    # A real database does not fail over at all if its leader returns before ``needed_ns``.
+    durations_ns = [fault.for_ or (fault.until or 0) - (fault.at or 0) for fault in faults]
+    return max(
+        [1, *(ceil(needed_ns / duration_ns) for duration_ns in durations_ns if duration_ns > 0)]
+    )
 
 
 def replaced_ns(leader: Chosen) -> int:
-    """Return how long a system of somebody else may take to replace its leader; 0: no matter."""
+    """Return the longest failover time of a real or modelled database; 0 if not applicable."""
     if leader.backend.engine is not None:
         return leader.backend.engine.replaced_ns(leader.choice.settings)
     election = leader.promises.election
@@ -174,7 +178,7 @@ def replaced_ns(leader: Chosen) -> int:
 
 
 def remark(leader: Chosen, times: int) -> str:
-    """Return what a reader of the figures has to know, a sentence or nothing."""
+    """Return a caveat to show with the results, or an empty string."""
     election, model = leader.promises.election, leader.backend.model
     if times > 1:
         known = f" (the system itself: {model.outage_words})" if model and model.outage else ""
@@ -191,7 +195,7 @@ def remark(leader: Chosen, times: int) -> str:
 
 
 def stretched(document: ScenarioDocument, times: int) -> ScenarioDocument:
-    """Return the scenario with everything ``times`` as long, and as many operations."""
+    """Return the scenario stretched by the factor ``times``, with as many operations."""
     workload = document.workload
     arrival = workload.arrival
     if arrival is not None and arrival.rate is not None:
@@ -199,12 +203,12 @@ def stretched(document: ScenarioDocument, times: int) -> ScenarioDocument:
     elif arrival is not None:
         think_ns = max(arrival.think or 0, PAUSE_NS) * times
         arrival = arrival.model_copy(update={"think": think_ns})
-    operations = [_longer(each, times, "at") for each in workload.operation]
+    operations = [_longer(operation, times, "at") for operation in workload.operation]
     changed = {
         "run": _longer(document.run, times, "duration", "warmup"),
         "workload": workload.model_copy(update={"arrival": arrival, "operation": operations}),
-        "fault": [_longer(each, times, "at", "for_", "until") for each in document.fault],
-        "moment": [_longer(each, times, "at") for each in document.moment],
+        "fault": [_longer(fault, times, "at", "for_", "until") for fault in document.fault],
+        "moment": [_longer(moment, times, "at") for moment in document.moment],
     }
     return document.model_copy(update=changed)
 

@@ -1,7 +1,7 @@
-"""The form of a scenario file: every table, key, default, unit and meaning.
+"""The schema of a scenario file: every table, key, default, unit and description.
 
-Every key is optional here, so that one mistake does not hide another; ``check`` reports what is
-missing. Durations become nanoseconds, rates operations per second.
+Every key is optional here, so that one error does not hide another; ``check`` reports missing keys.
+Durations are parsed to nanoseconds, rates to operations per second.
 """
 
 from typing import Annotated, Any, Literal, TypeAlias, get_args
@@ -32,11 +32,11 @@ from replication.plan.units import (
 from replication.plan.workload import Pick, Spacing, WorkloadKind
 from replication.protocol import VALUE_BYTES_MAX, Family
 
-NODES_MAX = 1000  # in virtual time
-PROCESSES_MAX = 51  # nodes of a side, where each is a process
+NODES_MAX = 1000  # in a simulation
+PROCESSES_MAX = 51  # nodes per side when each node is a real process
 SPARES_MAX = 10
 DRIFT_PPM_MAX = 200_000
-CLIENTS_MAX = 10_000  # each waits for one answer at a time: 3,000/s over the widest ocean
+CLIENTS_MAX = 10_000  # one request in flight each: enough for 3,000/s between the farthest regions
 KEYS_MAX = 100_000
 SEED_MAX = 2**63 - 1
 
@@ -49,12 +49,12 @@ Word: TypeAlias = Annotated[str, Field(min_length=1)]
 
 
 def form_of(value: object) -> str:
-    """Return what a value is in a file: "text"."""
+    """Return the type of a value as error messages name it, such as "text"."""
     forms: dict[type, str] = {str: "text", list: "a list", dict: "a table"}
     return forms.get(type(value), "a number")
 
 
-by_form = Discriminator(form_of)  # of several forms, only the one that a value has is judged
+by_form = Discriminator(form_of)  # validates only the union member of the value's type
 
 
 def _placement(value: object) -> object:
@@ -72,7 +72,7 @@ class Section(BaseModel):
 
 
 def entry(default: Any, meaning: str, example: Any = None, **limits: Any) -> Any:
-    """Return a key of a table, with an example of its value where the default tells nothing."""
+    """Return the field for a key; give ``example`` if the default is not informative."""
     examples = None if example is None else [example]
     return Field(default=default, description=meaning, examples=examples, **limits)
 
@@ -171,7 +171,7 @@ UpdateWay: TypeAlias = Literal["put", "compare-and-set", "type"]
 class UpdateTable(Section):
     """``workload.update``: how a value is updated after it was read.
 
-    ``type``: a counter or a set of the store itself, which is updated without a read.
+    ``type``: the store's native counter or set, which is updated without a read.
     """
 
     leader: UpdateWay = entry(
@@ -235,7 +235,7 @@ class MomentTable(Section):
 
 
 class TargetTable(Section):
-    """``fault.target`` if the sides get different ones."""
+    """``fault.target`` with a separate target for each side."""
 
     leader: Word | None = None
     leaderless: Word | None = None
@@ -360,7 +360,7 @@ class Document(Section):
 
 
 class DelayTable(Section):
-    """How long something takes, as a distribution."""
+    """A probability distribution of a delay."""
 
     median: Duration | None = entry(None, "lognormal, with sigma")
     sigma: Annotated[float, Field(ge=0, le=5)] | None = None
@@ -440,7 +440,7 @@ Span: TypeAlias = Annotated[list[Whole], Field(min_length=2, max_length=2)]
 Times: TypeAlias = Annotated[list[Duration], Field(min_length=2, max_length=2)]
 Rates: TypeAlias = Annotated[list[Rate], Field(min_length=2, max_length=2)]
 Choices: TypeAlias = dict[str, Annotated[list[Any], Field(min_length=1)]]
-# Chance draws by position: a new kind comes last.
+# Kinds are drawn by index, so append new kinds at the end.
 SwarmCommonKind: TypeAlias = Literal["kill", "restart", "pause", "partition", "delay", "loss"]
 SwarmMachineKind: TypeAlias = Literal[
     "wipe", "power-loss", "clock-jump", "clock-drift", "slow-disk", "stalled-disk", "full-disk"
@@ -457,7 +457,7 @@ SwarmFaultKind: TypeAlias = Literal[
 class SwarmTable(Section):
     """``[swarm]``: the limits for ``fuzz``, each from and to.
 
-    It draws a scenario within them for each seed. Both ends are included.
+    The fuzzer draws one scenario per seed from these ranges. Both bounds are inclusive.
     """
 
     nodes: list[Annotated[int, Field(ge=1, le=PROCESSES_MAX)]] = entry(
@@ -472,7 +472,7 @@ class SwarmTable(Section):
     )
     faults: Span = entry([1, 6], "how many; [0, 0]: those of the scenario")
     fault_kinds: list[SwarmFaultKind] = entry(
-        [each for each in get_args(SwarmFaultKind) if each not in ("wipe", "replace")],
+        [kind for kind in get_args(SwarmFaultKind) if kind not in ("wipe", "replace")],
         "default: all but wipe and replace",
         ["kill", "partition"],
         min_length=1,

@@ -21,7 +21,7 @@ FindBackend: TypeAlias = Callable[[str], Backend]
 
 @dataclass(frozen=True, slots=True)
 class Chosen:
-    """The backend of a side, with its settings unless they are wrong."""
+    """The backend chosen for a side, with its validated settings and its guarantees."""
 
     choice: BackendChoice
     backend: Backend
@@ -33,19 +33,19 @@ def read_backends(
 ) -> dict[Family, Chosen]:
     """Return the backend of each side, if it can be found.
 
-    Nothing is asked of a side that does not run: if its own backend won't do, the default stands
-    there.
+    A side that does not run is not validated: if its backend is invalid, the default backend
+    is used instead.
     """
     chosen: dict[Family, Chosen] = {}
     for family in Family:
         if document.run.side in (None, family):
-            found = _read_backend(document, family, problems, find)
+            backend = _read_backend(document, family, problems, find)
         else:
-            found = _read_backend(document, family, Problems(""), find) or _read_backend(
+            backend = _read_backend(document, family, Problems(""), find) or _read_backend(
                 Document(), family, problems, find
             )
-        if found is not None:
-            chosen[family] = found
+        if backend is not None:
+            chosen[family] = backend
     return chosen
 
 
@@ -74,9 +74,9 @@ def _read_backend(
             promises = backend.promises(settings, document.cluster.nodes)
             chosen = Chosen(choice, backend, promises)
     for other, table in tables.items():
-        waiting = _find(other, family, (family.value, other), problems, find)
-        if waiting is not None:
-            read_settings(waiting, table, (family.value, other), None, problems)
+        other_backend = _find(other, family, (family.value, other), problems, find)
+        if other_backend is not None:
+            read_settings(other_backend, table, (family.value, other), None, problems)
     return chosen
 
 
@@ -99,7 +99,7 @@ def _find(
 
 def setting_names(kind: type[Settings]) -> dict[str, str]:
     """Return the fields of settings by their names in a scenario."""
-    return {each.name.removesuffix("_ns"): each.name for each in fields(kind)}
+    return {setting.name.removesuffix("_ns"): setting.name for setting in fields(kind)}
 
 
 def read_settings(
@@ -121,14 +121,14 @@ def read_fields(
 
     ``members`` is the number of nodes, None if unknown.
     """
-    found = read_table(settings_table(kind), table, problems.at(*path))
-    settings = kind(**{name: getattr(found, key) for key, name in setting_names(kind).items()})
-    misfits = [
-        misfit
-        for misfit in (() if members is None else settings.problems(members))
+    parsed = read_table(settings_table(kind), table, problems.at(*path))
+    settings = kind(**{name: getattr(parsed, key) for key, name in setting_names(kind).items()})
+    errors = [
+        error
+        for error in (() if members is None else settings.problems(members))
         # An unreadable setting has its default here, so conflicts with it mean nothing.
-        if all(problems.sound((*path, word)) for word in re.findall(r"\w+", misfit))
+        if all(problems.sound((*path, word)) for word in re.findall(r"\w+", error))
     ]
-    for misfit in misfits:
-        problems.add_sentence(path, path_text((*path, misfit)))
+    for error in errors:
+        problems.add_sentence(path, path_text((*path, error)))
     return settings if problems.sound(path) else None

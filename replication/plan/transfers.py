@@ -1,4 +1,4 @@
-"""Accounts: money moves between two of them, and somebody adds all of them up."""
+"""The bank workload: transfers between two accounts, and reads that sum all accounts."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass, replace
@@ -7,7 +7,7 @@ from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
 from replication.plan.workload import DrawnWorkload, dues, stream
 
-BALANCE = 100  # of an account that nobody has written yet
+BALANCE = 100  # opening balance of an account that has not been written yet
 AMOUNT_MAX = 9
 
 
@@ -26,33 +26,33 @@ class Transfers(DrawnWorkload):
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
         """See ``DrawnWorkload``."""
         name, sequence = f"c{client + 1}", 0
-        chance = stream(seed, "workload", name, "what").random
+        draw = stream(seed, "workload", name, "what").random
         accounts = self.key_names()
-        sums = dict(self.mix).get(OperationKind.GET, 0.0)
+        sum_fraction = dict(self.mix).get(OperationKind.GET, 0.0)
         for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
-            # Every turn makes all draws, so what it does does not affect later ones.
-            adds_up, first, second, amount = chance() < sums, chance(), chance(), chance()
+            # Every iteration makes all four draws, so its kind does not affect later ones.
+            is_sum, first, second, amount = draw() < sum_fraction, draw(), draw(), draw()
             payer = int(first * len(accounts))
             payee = (payer + 1 + int(second * (len(accounts) - 1))) % len(accounts)
-            chosen = accounts if adds_up else (accounts[payer], accounts[payee])
+            chosen = accounts if is_sum else (accounts[payer], accounts[payee])
             transaction = f"{name}:{sequence + 1}"
             yield read_together(name, sequence, due_ns, chosen)
             sequence += len(chosen)
-            if adds_up:
+            if is_sum:
                 continue
             moved = 1 + int(amount * AMOUNT_MAX)
             writes = [
                 PlannedOperation(
                     name,
-                    sequence + turn,
+                    sequence + offset,
                     None,
                     OperationKind.PUT,
                     key,
-                    value=f"{change} {name}-{sequence + turn}",
+                    value=f"{change} {name}-{sequence + offset}",
                     update=Update.MOVE,
                     transaction=transaction,
                 )
-                for turn, (key, change) in enumerate(zip(chosen, (-moved, moved), strict=True), 1)
+                for offset, (key, change) in enumerate(zip(chosen, (-moved, moved), strict=True), 1)
             ]
             sequence += len(writes)
             yield together(writes)
@@ -61,7 +61,7 @@ class Transfers(DrawnWorkload):
 def read_together(
     client: str, sequence: int, due_ns: int | None, keys: Sequence[str]
 ) -> PlannedOperation:
-    """Return reads of ``keys`` that begin a transaction, behind operation ``sequence``."""
+    """Return reads of ``keys`` that begin a transaction, numbered after ``sequence``."""
     transaction = f"{client}:{sequence + 1}"
     dues = (due_ns, *(None for _ in keys[1:]))
     return together(
@@ -73,21 +73,21 @@ def read_together(
 
 
 def together(parts: Sequence[PlannedOperation]) -> PlannedOperation:
-    """Return the first part, with the others."""
+    """Combine ``parts`` into one request: the first part, with the others in ``also``."""
     return replace(parts[0], also=tuple(parts[1:]))
 
 
 def moved(values: Sequence[str], change: str) -> str:
-    """Return an account after a ``change`` such as "-5 c1-7", which names its write.
+    """Return the account's value after a ``change`` such as "-5 c1-7" (amount and write id).
 
-    Of siblings an application has to choose one. This one takes the first.
+    An application has to choose one of several siblings; this workload takes the first.
     """
     amount, _, name = change.partition(" ")
     return f"{balance(values) + int(amount)} {name}"
 
 
 def balance(values: Sequence[str]) -> int:
-    """Return what is in an account, given its live values; 0 for anything that is no number."""
+    """Return an account's balance from its live values; 0 if the value is not a number."""
     if not values:
         return BALANCE
     amount = values[0].partition(" ")[0]

@@ -1,4 +1,4 @@
-"""Durations, rates and tables as people write them in a scenario."""
+"""Parses and formats the durations, rates and TOML tables of a scenario."""
 
 import json
 import re
@@ -16,9 +16,9 @@ NANOSECONDS = {
     "h": 3_600_000_000_000,
     "d": 86_400_000_000_000,
 }
-# What people write for them. The two signs for micro look the same.
+# Accepted spellings of the units. The micro sign and the Greek mu look the same.
 _UNITS = {
-    **{each: each for each in NANOSECONDS},
+    **{unit: unit for unit in NANOSECONDS},
     **dict.fromkeys(("µs", "μs"), "us"),
     **dict.fromkeys(("millisecond", "milliseconds"), "ms"),
     **dict.fromkeys(("sec", "secs", "second", "seconds"), "s"),
@@ -30,7 +30,7 @@ _UNITS = {
 _NUMBER = r"(-?(?:[0-9]{1,3}(?:[,_][0-9]{3})+|[0-9]+)(?:\.[0-9]+)?)"
 _DURATION = re.compile(rf"{_NUMBER} ?([a-zµμ]+)")
 _RATE = re.compile(rf"{_NUMBER} ?/ ?([a-z]+)")
-_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")  # 1.000 is one here, and a thousand elsewhere
+_THOUSANDS = re.compile(r"[1-9][0-9]{0,2}\.[0-9]{3}")  # "1.000" is 1 or 1000, depending on locale
 _BANDWIDTH = re.compile(r"([0-9]+(?:\.[0-9]+)?) ?(B|KB|MB|GB) ?/ ?s", re.ASCII)
 _PERCENTAGE = re.compile(r"([-+]?(?:[0-9]+(?:\.[0-9]+)?|\.[0-9]+))\s*%")
 BYTES = {"B": 1, "KB": 1_000, "MB": 1_000_000, "GB": 1_000_000_000}
@@ -41,13 +41,13 @@ RATE_PER_S_MAX = 1_000_000.0
 
 
 def shown(value: object) -> str:
-    """Return a value as TOML spells it, cut to a readable length."""
+    """Return a value in TOML syntax, truncated for use in a message."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, dict):
         return "a table"
     if isinstance(value, list):
-        text = f"[{', '.join(shown(each) for each in value)}]"
+        text = f"[{', '.join(shown(item) for item in value)}]"
     else:
         text = f'"{value}"' if isinstance(value, str) else str(value)
     return text if len(text) <= 60 else text[:57] + "..."
@@ -58,7 +58,7 @@ def _amount(number: str) -> Decimal:
 
 
 def duration_ns(value: object) -> int:
-    """Return the nanoseconds of "200ms", "1.5s", "2m"; raise ValueError that says what to write."""
+    """Parse "200ms", "1.5s" or "2m" to nanoseconds; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
         raise ValueError(f'{shown(value)} has no unit, write "{value}s" or "{value}ms"')
     if not isinstance(value, str):
@@ -73,16 +73,16 @@ def duration_ns(value: object) -> int:
     amount, unit = _amount(match[1]), _UNITS[match[2]]
     if amount < 0:
         raise ValueError(f"{shown(value)} is negative, expected 0s or more")
-    found_ns = amount * NANOSECONDS[unit]
-    if found_ns > DURATION_NS_MAX:
+    parsed_ns = amount * NANOSECONDS[unit]
+    if parsed_ns > DURATION_NS_MAX:
         raise ValueError(
             f"{shown(value)} is too long, expected at most {duration_text(DURATION_NS_MAX)}"
         )
-    return int(found_ns)
+    return int(parsed_ns)
 
 
 def signed_duration_ns(value: object) -> int:
-    """Return the nanoseconds of "2s" or "-500ms"; raise ValueError that says what to write."""
+    """Parse "2s" or "-500ms" to nanoseconds; raise ValueError with a hint."""
     if isinstance(value, str) and value.strip().startswith("-"):
         return -duration_ns(value.strip()[1:])
     return duration_ns(value)
@@ -92,32 +92,32 @@ def duration_text(duration_ns: int) -> str:
     """Return a duration as a scenario would write it, such as "2.5s" or "200ms"."""
     if duration_ns == 0:
         return "0s"
-    whole = (each for each in ("d", "h", "m") if duration_ns % NANOSECONDS[each] == 0)
-    largest = (each for each in ("s", "ms", "us", "ns") if duration_ns >= NANOSECONDS[each])
+    whole = (name for name in ("d", "h", "m") if duration_ns % NANOSECONDS[name] == 0)
+    largest = (name for name in ("s", "ms", "us", "ns") if duration_ns >= NANOSECONDS[name])
     unit = next(chain(whole, largest))
     amount = Decimal(duration_ns) / NANOSECONDS[unit]
     return f"{amount.normalize():f}{unit}"
 
 
 def bandwidth_bytes_per_s(value: object) -> int:
-    """Return the bytes per second of "64KB/s"; raise ValueError that says what to write."""
+    """Parse "64KB/s" to bytes per second; raise ValueError with a hint."""
     match = _BANDWIDTH.fullmatch(value.strip()) if isinstance(value, str) else None
     if match is None:
         raise ValueError(f'{shown(value)} is not a bandwidth, expected text such as "64KB/s"')
-    found = int(Decimal(match[1]) * BYTES[match[2]])
-    if not BANDWIDTH_MIN <= found <= BANDWIDTH_MAX:
+    bytes_per_s = int(Decimal(match[1]) * BYTES[match[2]])
+    if not BANDWIDTH_MIN <= bytes_per_s <= BANDWIDTH_MAX:
         raise ValueError(f'{shown(value)} is out of range, expected "1KB/s" to "10GB/s"')
-    return found
+    return bytes_per_s
 
 
 def bandwidth_text(bytes_per_s: int) -> str:
     """Return a bandwidth as a scenario would write it, such as "64KB/s"."""
-    unit = next((each for each in ("GB", "MB", "KB") if bytes_per_s >= BYTES[each]), "B")
+    unit = next((name for name in ("GB", "MB", "KB") if bytes_per_s >= BYTES[name]), "B")
     return f"{(Decimal(bytes_per_s) / BYTES[unit]).normalize():f}{unit}/s"
 
 
 def rate_per_s(value: object) -> float:
-    """Return the operations per second of "400/s"; raise ValueError that says what to write."""
+    """Parse "400/s" to operations per second; raise ValueError with a hint."""
     if isinstance(value, int | float) and not isinstance(value, bool):
         raise ValueError(f'{shown(value)} has no unit, write "{value}/s"')
     match = _RATE.fullmatch(value.strip().lower()) if isinstance(value, str) else None
@@ -170,7 +170,7 @@ INLINE_CHARACTERS_MAX = 80
 
 
 def to_toml(tables: Mapping[str, Any], comment: str = "") -> str:
-    """Return the text of a file; ``comment`` goes on top, each line behind a #.
+    """Return ``tables`` as TOML, with ``comment`` as comment lines at the top.
 
     Values are text, numbers, booleans, lists of these, and tables. A table without tables inside
     that fits on a line is written inline.
@@ -190,9 +190,9 @@ def _table(path: tuple[str, ...], table: Mapping[str, Any]) -> Iterator[str]:
         inner = (*path, key)
         name = ".".join(map(_key, inner))
         if isinstance(value, list):
-            for each in value:
+            for item in value:
                 yield f"\n[[{name}]]"
-                yield from _table(inner, each)
+                yield from _table(inner, item)
         else:
             body = list(_table(inner, value))
             if not body or not body[0].startswith("\n["):
@@ -204,7 +204,7 @@ def _is_section(path: tuple[str, ...], value: Any) -> bool:
     if isinstance(value, Mapping):
         if not path:
             return True
-        nested = any(isinstance(each, Mapping | list) and each for each in value.values())
+        nested = any(isinstance(item, Mapping | list) and item for item in value.values())
         return nested or len(toml_value(value)) > INLINE_CHARACTERS_MAX
     return isinstance(value, list) and bool(value) and isinstance(value[0], Mapping)
 
@@ -214,20 +214,20 @@ def _key(key: str) -> str:
 
 
 def toml_value(value: Any) -> str:
-    """Return a value as a file has it, on one line."""
+    """Return a value as one line of TOML."""
     if isinstance(value, bool):
         return "true" if value else "false"
     if isinstance(value, str):
         return _text(value)
     if isinstance(value, list | tuple):
-        return f"[{', '.join(toml_value(each) for each in value)}]"
+        return f"[{', '.join(toml_value(item) for item in value)}]"
     if isinstance(value, Mapping):
-        inner = ", ".join(f"{_key(key)} = {toml_value(each)}" for key, each in value.items())
+        inner = ", ".join(f"{_key(key)} = {toml_value(item)}" for key, item in value.items())
         return f"{{ {inner} }}" if inner else "{}"
     assert isinstance(value, int | float), f"a scenario holds no {type(value).__name__}"
     return f"{value:_}" if isinstance(value, int) else repr(value)
 
 
 def _text(text: str) -> str:
-    # JSON's escapes are TOML's, but for one control character that JSON leaves as it is.
+    # JSON escapes are valid TOML, but TOML also requires escaping DEL.
     return json.dumps(text, ensure_ascii=False).replace("\x7f", "\\u007f")

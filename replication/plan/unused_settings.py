@@ -1,4 +1,4 @@
-"""Finds settings of a scenario that have no effect, and words the warnings."""
+"""Finds settings of a scenario that have no effect, and formats the warnings."""
 
 from collections.abc import Iterable, Iterator, Mapping
 from typing import NamedTuple
@@ -33,11 +33,11 @@ def given_settings(tables: Tables) -> list[SettingPath]:
 
 def unused_settings(plan: Plan) -> dict[SettingPath, str]:
     """Return the settings that have no effect on this plan, each with the reason."""
-    found = {}
+    unused = {}
     for path in given_settings(plan.scenario):
         if reason := _reason(plan, path):
-            found[path] = reason
-    return found
+            unused[path] = reason
+    return unused
 
 
 def used_settings(plans: Iterable[Plan]) -> set[SettingPath]:

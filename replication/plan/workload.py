@@ -1,6 +1,6 @@
-"""What the clients do: operations drawn from the seed, or listed one by one.
+"""Workloads: client operations generated from the seed, or listed explicitly.
 
-Every client draws from two streams of its own, one for the times and one for the operations. So a
+Every client has two random streams of its own, one for start times and one for operations. So a
 client's n-th operation does not depend on the rate, the number of clients or the cluster.
 """
 
@@ -20,12 +20,12 @@ from replication.plan.model import PlannedOperation, Update
 
 
 def stream(seed: int, *names: str | int) -> Random:
-    """Return the random generator of this name, the same in every process, for ever.
+    """Return the random generator with this name, identical across processes and versions.
 
     Streams with different names are independent: an additional draw from one changes no other.
-    Plans must use only ``random()``, the one method whose sequence Python promises to keep.
+    Plans must use only ``random()``, the one method whose sequence Python keeps stable.
     """
-    text = "/".join(str(each) for each in (seed, *names))
+    text = "/".join(str(part) for part in (seed, *names))
     return Random(int.from_bytes(blake2b(text.encode(), digest_size=16).digest(), "big"))
 
 
@@ -33,17 +33,17 @@ SECOND_NS = 1_000_000_000
 
 
 class Pick(StrEnum):
-    """How often each key is chosen."""
+    """The distribution from which keys are chosen."""
 
     UNIFORM = "uniform"
     ZIPFIAN = "zipfian"  # the k-th key with a probability proportional to 1 / k**theta
-    HOTSPOT = "hotspot"  # a share of the operations uses a share of the keys
+    HOTSPOT = "hotspot"  # a fraction of the operations goes to a fraction of the keys
     LATEST = "latest"  # writes take the keys in turn, reads prefer the latest written
-    OWN = "own"  # every client has its own, or shares one if there are too few
+    OWN = "own"  # each client has its own key, or shares one if there are too few
 
 
 class WorkloadKind(StrEnum):
-    """What clients do. The letters are YCSB's core workloads."""
+    """The kinds of workloads. ``ycsb-a`` to ``ycsb-f`` are YCSB's core workloads."""
 
     REGISTER = "register"
     COUNTER = "counter"
@@ -82,8 +82,8 @@ class Keys:
     theta: float = (
         0.99  # zipfian, latest: 0 is uniform, YCSB's 0.99 gives the hottest of 100 keys 19 %
     )
-    hot_keys: float = 0.2  # hotspot: the share of hot keys
-    hot_operations: float = 0.8  # hotspot: the share of operations on them
+    hot_keys: float = 0.2  # hotspot: the fraction of keys that are hot
+    hot_operations: float = 0.8  # hotspot: the fraction of operations on hot keys
 
     def names(self) -> tuple[str, ...]:
         """Return every key, the most popular first."""
@@ -138,24 +138,24 @@ class DrawnWorkload:
     depends on the side (``Plan.update_kinds``).
     """
 
-    mix: tuple[tuple[OperationKind, float], ...]  # shares that sum to 1
+    mix: tuple[tuple[OperationKind, float], ...]  # fractions that sum to 1
     keys: Keys
     arrival: Arrival
     clients: int
-    value_bytes: int  # at least; a value includes its write's name
+    value_bytes: int  # minimum; a value includes its write id
     with_context: bool = True
     update: Update | None = None
-    read_before_write: bool = False  # also without an update
+    read_before_write: bool = False  # read the key before each write, even without ``update``
 
     @property
     def kind(self) -> str:
-        """The meaning of values, as the history names it."""
+        """The workload kind as recorded in the history; it defines how to interpret values."""
         named = {Update.COUNT: "counter", Update.ADD: "set", Update.APPEND: "append"}
         return "register" if self.update is None else named.get(self.update, "register")
 
     @property
     def asked(self) -> set[OperationKind]:
-        """The kinds of operations that there are."""
+        """The kinds of operations that the workload contains."""
         return {kind for kind, share in self.mix if share}
 
     @property
@@ -170,14 +170,14 @@ class DrawnWorkload:
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
         """Yield the operations of a client, counted from 0; endless in a closed loop."""
         name, sequence = f"c{client + 1}", 0
-        chance = stream(seed, "workload", name, "what").random
+        draw = stream(seed, "workload", name, "what").random
         kinds = [kind for kind, _ in self.mix]
-        shares = list(accumulate(share for _, share in self.mix))
+        cumulative = list(accumulate(share for _, share in self.mix))
         choice = _Choice(self.keys, self.clients, client)
         for due_ns in dues(self.arrival, self.clients, seed, client, duration_ns):
             # Every operation makes both draws, so its kind does not affect later keys.
-            kind = kinds[_rank(shares, chance())]
-            key = choice.key(chance(), kind.is_write)
+            kind = kinds[_rank(cumulative, draw())]
+            key = choice.key(draw(), kind.is_write)
             updates = self.reads_first and kind.is_write
             if updates:
                 sequence += 1
@@ -201,7 +201,7 @@ class DrawnWorkload:
         return self.update or (Update.REPLACE if kind is OperationKind.PUT else None)
 
     def written_value(self, client: str, sequence: int) -> str:
-        """Return what is written or added: 1, or a text that names its write."""
+        """Return the value to write or add: "1" for a counter, otherwise text with the write id."""
         match self.update:
             case Update.COUNT:
                 return "1"
@@ -219,7 +219,7 @@ class _Choice:
         self._own = client % keys.count if keys.pick is Pick.OWN else None
         self._count = keys.count
         self._clients = clients
-        self._turn = client  # if the clients take turns: the number of this one's next write
+        self._turn = client  # LATEST: this client's next position in the round-robin of writes
 
     def key(self, draw: float, is_write: bool) -> str:
         """Return the key of the next operation; ``draw`` is 0 to 1."""
@@ -237,7 +237,7 @@ class _Choice:
 def dues(
     arrival: Arrival, clients: int, seed: int, client: int, duration_ns: int
 ) -> Iterator[int | None]:
-    """Yield when this client should begin each operation; None means when it is free."""
+    """Yield the start time of each of a client's operations; None: after the previous one."""
     match arrival:
         case ClosedArrival():
             while True:
@@ -250,11 +250,11 @@ def dues(
                     return
                 yield due_ns
         case OpenArrival(rate_per_s=rate):
-            chance = stream(seed, "workload", f"c{client + 1}", "when").random
+            draw = stream(seed, "workload", f"c{client + 1}", "when").random
             mean_gap_ns = clients * SECOND_NS / rate
             time_ns = 0.0
             while True:
-                time_ns -= log(1.0 - chance()) * mean_gap_ns
+                time_ns -= log(1.0 - draw()) * mean_gap_ns
                 if time_ns >= duration_ns:
                     return
                 yield int(time_ns)
@@ -273,17 +273,17 @@ class ExplicitWorkload:
 
     @property
     def kind(self) -> str:
-        """The meaning of values, as the history names it."""
+        """The workload kind as recorded in the history; it defines how to interpret values."""
         return "register"
 
     @property
     def asked(self) -> set[OperationKind]:
-        """The kinds of operations that there are."""
+        """The kinds of operations that the workload contains."""
         return {operation.kind for operation in self.listed}
 
     def key_names(self) -> tuple[str, ...]:
-        every = (part for each in self.listed for part in (each, *each.also))
-        return tuple(sorted({part.key for part in every}))
+        parts = (part for operation in self.listed for part in (operation, *operation.also))
+        return tuple(sorted({part.key for part in parts}))
 
     def operations(self, seed: int, client: int, duration_ns: int) -> Iterator[PlannedOperation]:
         name = f"c{client + 1}"

@@ -1,15 +1,15 @@
-"""From somebody's needs to advice, by measurements made for them.
+"""Recommends a replication design for a user's requirements, based on simulated runs.
 
     Needs ──candidates──▶ trials ──simulate──▶ findings ──advise──▶ Advice ──render──▶ one page
-    (asked)
+    (input)
 
-    needs       the questions, and answers as people type them
-    candidates  the designs that are compared, each with the settings that the needs allow
-    trials      the scenarios that measure them, and figures with their range over the seeds
-    advise      who meets the needs, and what would change that
+    needs       the requirements: the questions, and parsers for typed answers
+    candidates  the designs that are compared, each with the settings that the requirements allow
+    trials      the scenarios that measure them, and metrics with their range over the seeds
+    advise      the best candidate, and the alternatives under other requirements
     systems     products that work like a candidate, with the setting that matters
 
-Nothing is advised without a run behind it: every figure of the page is a measure of a run that the
-page links to. A further candidate is one row in ``candidates``, a further product one table in
+Every recommendation is backed by runs: each number on the page is a metric of a run that the page
+links to. To add a candidate, add a row in ``candidates``; to add a product, add a table in
 ``systems.toml``.
 """

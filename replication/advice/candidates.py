@@ -1,4 +1,4 @@
-"""The designs that are compared, each with the settings that the needs allow."""
+"""The designs that are compared, each with the settings that the requirements allow."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass, field
@@ -11,14 +11,14 @@ from replication.protocol import MILLISECOND_NS
 
 @dataclass(frozen=True, slots=True)
 class Candidate:
-    """One way to replicate."""
+    """One replication design with its settings."""
 
     key: str  # "consensus"
     name: str
     backend: str
     copies: int  # machines that have a write once it is acknowledged
     settings: Mapping[str, Any] = field(hash=False)
-    failover_ms: int = 1_000  # in which a dead node has been replaced, at most
+    failover_ms: int = 1_000  # upper bound on the failover time
 
     @property
     def side(self) -> str:
@@ -26,12 +26,12 @@ class Candidate:
 
     @property
     def has_leader(self) -> bool:
-        """Whether one node at a time takes all writes, so that its place matters."""
+        """Whether one node at a time takes all writes, so that its location matters."""
         return self.backend in ("raft", "primary_backup")
 
 
 def candidates(needs: Needs) -> tuple[Candidate, ...]:
-    """Return the candidates: one leader, none, or several. Of equals the first one is advised."""
+    """Return the single-leader, leaderless and multi-leader candidates; ties go to the first."""
     majority = len(nodes(needs)) // 2 + 1
     quorum = {"n": needs.n, "w": write_quorum(needs), "r": read_quorum(needs), **_CASSANDRA}
     copies = write_quorum(needs)
@@ -57,17 +57,17 @@ def candidates(needs: Needs) -> tuple[Candidate, ...]:
 
 
 def write_quorum(needs: Needs) -> int:
-    """Return W: what somebody asked for, else as many as survive a lost machine, if that counts."""
+    """Return W: the user's value, else 1 if writes may be lost, else a majority of N."""
     return needs.w or (1 if needs.may_lose_writes else min(needs.n, needs.n // 2 + 1))
 
 
 def read_quorum(needs: Needs) -> int:
-    """Return R: what somebody asked for, else as many as find the last write, if that counts."""
+    """Return R: the user's value, else 1 if stale reads are allowed, else N - W + 1."""
     return needs.r or (1 if needs.may_read_stale else needs.n - write_quorum(needs) + 1)
 
 
-# Whoever leads is found by silence, and that is a matter of the product. These have the timeouts
-# that etcd and Patroni ship with, and Cassandra's way to read.
+# A leader's failure is detected by a timeout, which depends on the product. The candidates use the
+# default timeouts of etcd and Patroni, and Cassandra's read path.
 _PATRONI = {name: value for name, value in models()["postgresql"].presets.items() if name != "mode"}
 _CASSANDRA = {"read_fanout": "digest", "hedge_percentile": 99}
 
@@ -100,7 +100,7 @@ def _elections(needs: Needs) -> dict[str, str]:
 
 
 def _reads(needs: Needs, strict: str) -> dict[str, str]:
-    """Let any node answer a read where an older value will do."""
+    """Return the read level: local reads on any node if stale reads are allowed."""
     return {"default_read": "local" if needs.may_read_stale else strict}
 
 
@@ -110,7 +110,7 @@ def nodes(needs: Needs) -> Sequence[str]:
 
 
 def region_of(needs: Needs, node: str) -> str:
-    """Return where a node is; scenarios deal them to the regions in turn."""
+    """Return the region of a node; scenarios assign regions round-robin."""
     return needs.regions[(int(node[1:]) - 1) % len(needs.regions)] if needs.regions else ""
 
 
@@ -121,17 +121,17 @@ def farthest_ms(needs: Needs) -> int:
 
 
 def leaders(needs: Needs) -> Sequence[str]:
-    """Return the nodes, first the one with which a write takes the shortest time on average."""
+    """Return the nodes sorted by the mean write latency with that node as the leader."""
 
     def write_ns(leader: str) -> int:
-        here = region_of(needs, leader)
+        leader_region = region_of(needs, leader)
         others = sorted(
-            _apart_ns(needs, here, region_of(needs, each))
-            for each in nodes(needs)
-            if each != leader
+            _apart_ns(needs, leader_region, region_of(needs, node))
+            for node in nodes(needs)
+            if node != leader
         )
         to_majority_ns = others[len(nodes(needs)) // 2 - 1]
-        to_clients_ns = sum(_apart_ns(needs, here, each) for each in needs.regions)
+        to_clients_ns = sum(_apart_ns(needs, leader_region, region) for region in needs.regions)
         return to_majority_ns * max(1, len(needs.regions)) + to_clients_ns
 
     return sorted(nodes(needs), key=write_ns)

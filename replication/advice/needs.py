@@ -1,4 +1,4 @@
-"""What somebody needs: the questions of ``replication decide``, and answers as people type them."""
+"""The user's requirements: the questions of ``replication decide``, and parsers for answers."""
 
 import re
 from collections.abc import Callable, Collection, Iterator, Mapping
@@ -17,7 +17,7 @@ from replication.protocol import setting
 
 @dataclass(frozen=True, slots=True)
 class Needs:
-    """Answers to the questions of ``replication decide``. Each has a default that suits many."""
+    """Answers to the questions of ``replication decide``. Each has a typical default."""
 
     regions: tuple[str, ...] = setting(
         (), "towns or regions of your data centres, such as Frankfurt, Virginia; empty: only one"
@@ -69,39 +69,42 @@ class Needs:
 
     @property
     def distances_ns(self) -> Mapping[tuple[str, str], int]:
-        """Round trips between the regions, one's own first."""
+        """Round trips between the regions; the user's values override the built-in ones."""
         own = self.round_trips or {}
         return round_trips(
-            {one: {other: duration_ns(each) for other, each in own[one].items()} for one in own}
+            {one: {other: duration_ns(text) for other, text in own[one].items()} for one in own}
         )
 
 
 def read_needs(path: Path) -> Needs:
-    """Return the needs in a TOML file; raise ConfigError with every mistake."""
+    """Return the requirements in a TOML file; raise ConfigError with every error."""
     return make_needs(read_toml(path), str(path))
 
 
 def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
-    """Return the needs that ``tables`` state; raise ConfigError with every mistake."""
+    """Return the requirements that ``tables`` state; raise ConfigError with every error."""
     problems = Problems(source)
     own = tables.get("round_trips")
     named = own if isinstance(own, Mapping) else {}
-    known = {*named, *(each for row in named.values() if isinstance(row, Mapping) for each in row)}
-    meant = dict(tables)
+    known = {
+        *named,
+        *(region for row in named.values() if isinstance(row, Mapping) for region in row),
+    }
+    parsed = dict(tables)
     for key in QUESTIONS:
         value = tables.get(key.name)
         try:
             if isinstance(value, str):
-                meant[key.name] = understood(key, value, known)
+                parsed[key.name] = understood(key, value, known)
             elif key.name == "regions" and isinstance(value, list):
-                meant[key.name] = [_region(str(each), known) for each in value]
+                parsed[key.name] = [_region(str(region), known) for region in value]
         except ValueError as error:
             problems.add(key.name, str(error))
-            del meant[key.name]
-    if (meant.get("n"), meant.get("w"), meant.get("r")) == (3, 2, 2):
-        # Whoever began with an example has these numbers, and no wish behind them.
-        del meant["w"], meant["r"]
-    needs = read_fields(Needs, meant, (), 0, problems)
+            del parsed[key.name]
+    if (parsed.get("n"), parsed.get("w"), parsed.get("r")) == (3, 2, 2):
+        # These values come from the example file, so treat W and R as unspecified.
+        del parsed["w"], parsed["r"]
+    needs = read_fields(Needs, parsed, (), 0, problems)
     problems.raise_if_any()
     assert isinstance(needs, Needs), "nothing is wrong with it"
     for one, other in unknown_pairs(needs.regions, needs.distances_ns):
@@ -116,9 +119,9 @@ def needs_toml() -> str:
     return "\n".join(["# What do you need? Then: replication decide needs.toml", "", *lines, ""])
 
 
-# Asked one after the other; the others are for a file.
+# The questions asked interactively; the other keys can only be set in a file.
 QUESTIONS: tuple[Key, ...] = tuple(
-    each for each in setting_keys(Needs) if each.name not in ("round_trips", "n", "w", "r")
+    key for key in setting_keys(Needs) if key.name not in ("round_trips", "n", "w", "r")
 )
 
 _NUMBER = re.compile(r"(\d+|\d{1,3}(?:[ ,_']\d{3})+)\s*(k|m|million)?", re.IGNORECASE)
@@ -135,9 +138,10 @@ _YES, _NO = ("y", "yes", "true"), ("n", "no", "false")
 
 
 def understood(key: Key, text: str, own: Collection[str] = ()) -> Any:
-    """Return the answer to a question that somebody has typed, as a file has it.
+    """Parse a typed answer to the value that a requirements file would have.
 
-    ``own`` are regions with round trips of one's own. Raises ValueError that says what to type.
+    ``own`` are the regions with user-defined round trips. Raises ValueError with a hint on what to
+    type.
     """
     readers: dict[str, Callable[[str], Any]] = {
         "regions": lambda typed: _regions(typed, own),
@@ -149,30 +153,32 @@ def understood(key: Key, text: str, own: Collection[str] = ()) -> Any:
 
 
 def _number(text: str) -> int:
-    found = _NUMBER.fullmatch(text.casefold().removesuffix("/s").strip())
-    if found is None:
+    match = _NUMBER.fullmatch(text.casefold().removesuffix("/s").strip())
+    if match is None:
         more = " (a dot could be either: leave it out)" if re.fullmatch(r"[\d.]+", text) else ""
         raise ValueError(f'"{text}" is no whole number, expected one such as 2000{more}')
-    return int(re.sub(r"\D", "", found[1])) * _THOUSANDS.get((found[2] or "").casefold(), 1)
+    return int(re.sub(r"\D", "", match[1])) * _THOUSANDS.get((match[2] or "").casefold(), 1)
 
 
 def _bytes(text: str) -> int:
-    found = _BYTES.fullmatch(text)
-    assert found is not None, "it takes anything"
-    return _number(found[1]) * {"k": 1024, "m": 1024 * 1024}.get((found[2] or "").casefold(), 1)
+    match = _BYTES.fullmatch(text)
+    assert match is not None, "it takes anything"
+    return _number(match[1]) * {"k": 1024, "m": 1024 * 1024}.get((match[2] or "").casefold(), 1)
 
 
 def _time(text: str) -> str:
-    found = _TIME.fullmatch(text)
-    if found is None:
+    match = _TIME.fullmatch(text)
+    if match is None:
         if re.fullmatch(r"[\d.]+", text):
             raise ValueError(f'"{text}" has no unit, expected "{text} s" or "{text} minutes"')
         raise ValueError(f'"{text}" is no time, expected one such as "10 s" or "1 minute"')
-    unit = next((unit for unit, words in _TIME_UNITS.items() if found[2].casefold() in words), None)
+    unit = next(
+        (unit for unit, spellings in _TIME_UNITS.items() if match[2].casefold() in spellings), None
+    )
     if unit is None:
-        raise ValueError(f'"{found[2]}" is no unit of time, expected ms, s, minutes or hours')
-    written = f"{1 if found[1][0].isalpha() else found[1]}{unit}"
-    duration_ns(written)  # says what is wrong with it
+        raise ValueError(f'"{match[2]}" is no unit of time, expected ms, s, minutes or hours')
+    written = f"{1 if match[1][0].isalpha() else match[1]}{unit}"
+    duration_ns(written)  # raises ValueError if it is invalid
     return written
 
 
@@ -183,22 +189,22 @@ def _yes_or_no(text: str) -> bool:
 
 
 def _regions(text: str, own: Collection[str]) -> list[str]:
-    names = [each.strip() for each in re.split(r"[,;/+]|\band\b", text) if each.strip()]
+    names = [name.strip() for name in re.split(r"[,;/+]|\band\b", text) if name.strip()]
     if len(names) == 1 and names[0] not in own and region_called(names[0]) is None:
         names = names[0].split()
-    return list(dict.fromkeys(_region(each, own) for each in names))
+    return list(dict.fromkeys(_region(name, own) for name in names))
 
 
 def _region(name: str, own: Collection[str]) -> str:
-    """Return the region that is meant; one's own keep their names."""
-    for each in own:
-        if each.casefold() == name.casefold():
-            return each
-    found = region_called(name)
-    if found is None:
-        towns = ", ".join(CALLED[each][0] for each in regions())
+    """Return the canonical name of a region; user-defined regions keep their names."""
+    for own_name in own:
+        if own_name.casefold() == name.casefold():
+            return own_name
+    region = region_called(name)
+    if region is None:
+        cities = ", ".join(CALLED[built_in][0] for built_in in regions())
         raise ValueError(
-            f"the way to {name} is not known. Known are {towns}; for others give round_trips in a "
+            f"the way to {name} is not known. Known are {cities}; for others give round_trips in a "
             "file (replication decide --example)"
         )
-    return found
+    return region

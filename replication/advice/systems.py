@@ -1,4 +1,4 @@
-"""Products that work like a candidate; ``systems.toml`` has them all."""
+"""Products that work like a candidate; they are listed in ``systems.toml``."""
 
 import shlex
 from collections.abc import Mapping, Sequence
@@ -20,26 +20,26 @@ SECOND_NS = 1_000_000_000
 
 @dataclass(frozen=True, slots=True)
 class System:
-    """One product that can be had today."""
+    """One currently available product."""
 
     name: str
     like: Sequence[str]  # the keys of candidates
     set: str  # the setting that matters, as its documentation calls it
-    source: str  # where that stands
-    far: str = ""  # what else to set where nodes are in several regions; empty: it is not for these
+    source: str  # where that is documented
+    far: str = ""  # extra settings for several regions; empty: not suited to several regions
     real: str = ""  # its backend, if this tool runs it
     options: Sequence[str] = ()  # the settings of that backend
     model: str = ""  # its model, which knows its outage
 
     @property
     def memory_mb(self) -> int | None:
-        """What a node needs that does nothing."""
+        """The memory that an idle node needs; None if this tool can't run the product."""
         engine = load_backend(self.real).engine if self.real else None
         return None if engine is None else engine.package.memory_mb
 
     @property
     def synced(self) -> Synced | None:
-        """When a write is on the disk, as it ships; None if this tool can't run it."""
+        """When a write reaches the disk with default settings; None if this tool can't run it."""
         backend = load_backend(self.real) if self.real else None
         if backend is None or backend.engine is None:
             return None
@@ -47,7 +47,7 @@ class System:
 
     @property
     def outage_s(self) -> float:
-        """For how long nobody can write at most, once the leader's machine is lost; 0: unknown."""
+        """The longest write outage after the leader's machine is lost; 0 if unknown."""
         outage = models()[self.model].outage if self.model else None
         return outage[1] if outage else 0
 
@@ -60,12 +60,13 @@ def _all() -> tuple[System, ...]:
 def systems(needs: Needs, each: Candidate) -> list[System]:
     """Return up to three products that work like a candidate.
 
-    Those that replace a leader in time; if none does, the one that is named first.
+    For several regions, these are the products suited to that. Otherwise they are those that fail
+    over within the allowed outage or, if none does, the first one listed.
     """
-    found = [system for system in _all() if each.key in system.like]
+    products = [system for system in _all() if each.key in system.like]
     if len(needs.regions) > 1:
-        return [system for system in found if system.far][:NAMED_MAX]
-    return [system for system in found if _in_time(needs, system)][:NAMED_MAX] or found[:1]
+        return [system for system in products if system.far][:NAMED_MAX]
+    return [system for system in products if _in_time(needs, system)][:NAMED_MAX] or products[:1]
 
 
 def _in_time(needs: Needs, system: System) -> bool:
@@ -73,7 +74,7 @@ def _in_time(needs: Needs, system: System) -> bool:
 
 
 def settings(needs: Needs, system: System) -> str:
-    """Return what to set, with the levels that the needs ask for."""
+    """Return the settings to use, with the consistency levels that the requirements imply."""
     far = system.far if len(needs.regions) > 1 else ""
     return "; ".join(filter(None, (_filled(needs, system.set), far)))
 
@@ -82,13 +83,21 @@ def command(needs: Needs, each: Candidate, system: System) -> str:
     """Return the command that tries the product itself, empty if this tool can't run it."""
     if not system.real:
         return ""
-    words = ["replication", "run", "real-crash", "--side", each.side, f"--{each.side}", system.real]
+    arguments = [
+        "replication",
+        "run",
+        "real-crash",
+        "--side",
+        each.side,
+        f"--{each.side}",
+        system.real,
+    ]
     if load_backend(system.real).family.value != each.side:
-        words[4:6] = [load_backend(system.real).family.value] * 2
-        words[5] = f"--{words[5]}"
+        arguments[4:6] = [load_backend(system.real).family.value] * 2
+        arguments[5] = f"--{arguments[5]}"
     for option in system.options:
-        words += ["--set", _filled(needs, option)]
-    return shlex.join(words)
+        arguments += ["--set", _filled(needs, option)]
+    return shlex.join(arguments)
 
 
 def _filled(needs: Needs, text: str) -> str:
@@ -99,12 +108,12 @@ def _filled(needs: Needs, text: str) -> str:
         "{write}": _level(w, needs.n),
         "{read}": _level(r, needs.n),
     }
-    for place, value in values.items():
-        text = text.replace(place, value)
+    for placeholder, value in values.items():
+        text = text.replace(placeholder, value)
     return text
 
 
 def _level(count: int, n: int) -> str:
-    """Return Cassandra's name for so many of N replicas."""
+    """Return Cassandra's consistency level for ``count`` of ``n`` replicas."""
     levels = {1: "ONE", 2: "TWO", 3: "THREE", n: "ALL", n // 2 + 1: "QUORUM"}
     return levels.get(count, str(count)) if n > 1 else "ONE"

@@ -1,4 +1,4 @@
-"""The scenarios that measure the candidates, and what came out over several seeds."""
+"""The scenarios that measure the candidates, and their results over several seeds."""
 
 from collections.abc import Mapping, Sequence
 from dataclasses import dataclass
@@ -18,12 +18,12 @@ from replication.promises import Promises
 from replication.protocol import Family
 
 SEEDS = 5
-RATE_MAX = 3_000  # per second: a node of the simulator is full at about twice that
-REAL_RATE_MAX = 250  # where all nodes share the cores of one machine
-NEARBY_MS = 50  # a cluster in one data centre answers sooner
-WRITES = 100  # that a median is taken of, if the time suffices
-LONGEST_MS = 8_000  # that is measured
-CRASH_WRITES = 600  # of a run: how long an outage lasts does not depend on the load
+RATE_MAX = 3_000  # per second: a simulated node saturates at about twice that
+REAL_RATE_MAX = 250  # per second, with real processes that share the cores of one machine
+NEARBY_MS = 50  # upper bound on the latency within one data centre
+WRITES = 100  # target sample size of the rarer operation, if LONGEST_MS allows
+LONGEST_MS = 8_000  # longest measurement window
+CRASH_WRITES = 600  # per run: the length of an outage does not depend on the load
 CRASH_KEYS = 500
 
 # The trials by name: the question of each.
@@ -47,12 +47,12 @@ class Trial:
     def kept_up(self) -> bool:
         """Whether the load went as planned: no operation waited for its client.
 
-        Else a latency would tell how many clients there were.
+        Otherwise latencies would reflect the number of clients rather than the cluster.
         """
         driver, side = self.side.driver, self.side
         slowest_ms = max(side.reads.p99_ms or 0, side.writes.p99_ms or 0)
-        each_ms = driver.clients * (side.load_end_ns - side.load_start_ns) / 1e6
-        return driver.sent == driver.planned and slowest_ms * driver.planned <= each_ms
+        client_time_ms = driver.clients * (side.load_end_ns - side.load_start_ns) / 1e6
+        return driver.sent == driver.planned and slowest_ms * driver.planned <= client_time_ms
 
 
 Trials = Mapping[Candidate, Sequence[Trial]]
@@ -60,11 +60,11 @@ Trials = Mapping[Candidate, Sequence[Trial]]
 
 @dataclass(frozen=True, slots=True)
 class Figure:
-    """A measure over all seeds; none if a run can't tell it."""
+    """A metric over all seeds; ``values`` is empty if any run has no valid value."""
 
     measure: str
     values: Sequence[float]
-    trial: Trial  # in which the median was found
+    trial: Trial  # the run with the median value
 
     @property
     def value(self) -> float | None:
@@ -77,14 +77,14 @@ class Figure:
 
 
 def figure(trials: Sequence[Trial], trial: str, name: str) -> Figure:
-    """Return a measure of all runs of a trial."""
-    runs = [each for each in trials if each.name == trial]
-    found = [(value, each) for each in runs if (value := measure(each.side, name)) is not None]
-    if len(found) < len(runs) or (trial == WELL and not all(each.kept_up for each in runs)):
+    """Return the metric ``name`` over all runs of a trial."""
+    runs = [run for run in trials if run.name == trial]
+    results = [(value, run) for run in runs if (value := measure(run.side, name)) is not None]
+    if len(results) < len(runs) or (trial == WELL and not all(run.kept_up for run in runs)):
         return Figure(name, (), runs[0])
-    values = [value for value, _ in found]
+    values = [value for value, _ in results]
     middle = median_low(values)
-    return Figure(name, values, next(each for value, each in found if value == middle))
+    return Figure(name, values, next(run for value, run in results if value == middle))
 
 
 def promises(needs: Needs, each: Candidate) -> Promises:
@@ -95,7 +95,7 @@ def promises(needs: Needs, each: Candidate) -> Promises:
 
 
 def tables(needs: Needs, each: Candidate, trial: str, *, real: bool = False) -> dict[str, Any]:
-    """Return the scenario that measures a candidate, as a file has it."""
+    """Return the tables of the scenario that measures a candidate."""
     far_ms = farthest_ms(needs)
     own = {WELL: _well, CRASH: _crash, TRAFFIC: _traffic}[trial](
         needs, each, rate_measured(needs, real=real)
@@ -125,22 +125,22 @@ def tables(needs: Needs, each: Candidate, trial: str, *, real: bool = False) -> 
 
 
 def _homes(needs: Needs) -> list[str] | str:
-    """Return a node of each region: all regions have as many clients, whatever nodes they have."""
+    """Return one node per region, so that all regions get the same number of clients."""
     first = {region_of(needs, node): node for node in reversed(nodes(needs))}
     return sorted(first.values()) if needs.regions else "spread"
 
 
 def rate_measured(needs: Needs, *, real: bool = False) -> int:
-    """Return the operations per second of the trials: those needed, if they can be had."""
+    """Return the trials' operations per second: the required rate, up to the maximum."""
     return min(needs.rate, REAL_RATE_MAX if real else RATE_MAX)
 
 
 def _well(needs: Needs, _: Candidate, rate: int) -> dict[str, Any]:
-    """Do the work that is needed, with as many clients as a scenario has for such a rate."""
+    """Run the required workload without faults, with the default number of clients for its rate."""
     answer_ms = NEARBY_MS + ROUND_TRIPS * farthest_ms(needs)
-    rarest = min(each for each in (needs.reads_per_s, needs.writes_per_s) if each) / needs.rate
+    rarest = min(per_s for per_s in (needs.reads_per_s, needs.writes_per_s) if per_s) / needs.rate
     measured_ms = min(max(ceil(1000 * WRITES / (rate * rarest)), 300), LONGEST_MS)
-    # Each client begins one operation in the time of an answer, and then knows the leader.
+    # Each client starts one operation within ``answer_ms``, and then knows the leader.
     warmup_ms = answer_ms + NEARBY_MS
     return {
         "run": {
@@ -151,8 +151,8 @@ def _well(needs: Needs, _: Candidate, rate: int) -> dict[str, Any]:
         "workload": {
             "mix": _mix(needs),
             "keys": {"count": needs.keys},
-            # As of many people who know nothing of each other. Over oceans the clients take turns:
-            # one that is asked twice in a row would keep the second operation waiting.
+            # Poisson arrivals model independent users. Across regions the spacing is constant:
+            # with two arrivals close together at one client, the second would have to queue.
             "arrival": _every(rate) if farthest_ms(needs) else _at_random(rate),
         },
     }
@@ -171,7 +171,7 @@ def _at_random(rate: int) -> dict[str, str]:
 
 
 def _crash(needs: Needs, each: Candidate, _: int) -> dict[str, Any]:
-    """Kill a node for longer than it takes to replace it."""
+    """Kill a node for longer than a failover takes."""
     dead_ms = 1_000 + each.failover_ms * 3 // 2 + 4 * farthest_ms(needs)
     duration_ms = dead_ms + 3_000
     return {

@@ -1,7 +1,7 @@
-"""The record: who loses what, and when, with a command for every cell.
+"""Database results: data loss, downtime and anomalies per system, with a command for each cell.
 
-questions  the columns: what is asked, of which scenario
+questions  the columns: one metric of one scenario each
 rows       the systems, with their settings, and what their documentation says
-runs       which runs are missing, doing them, and ``record.json``
+runs       finds and executes missing runs, and stores them in ``record.json``
 page       ``record.md`` with the table, and a page for each finding
 """

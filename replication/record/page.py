@@ -1,4 +1,4 @@
-"""The record as pages: a table with a verdict or a range in each cell, and what is behind it."""
+"""Renders the database results as Markdown: the summary table and one page per finding."""
 
 import re
 from collections.abc import Iterator, Sequence
@@ -14,7 +14,7 @@ from replication.wording.amounts import DASH
 from replication.wording.phrases import listed
 
 PAGE, FOLDER = "record.md", "record"
-RUNS_MIN = 5  # below that a cell is empty
+RUNS_MIN = 5  # a cell with fewer runs shows no result
 _STAMPS = ("version", "date")
 HEAD = """# The record
 
@@ -58,7 +58,7 @@ of it, as far as it is missing or older than your releases.
 
 
 def write(folder: Path, rows: Sequence[Row], runs: Sequence[Run]) -> Path:
-    """Write the pages below ``folder``; return the first one."""
+    """Write the pages below ``folder``; return the path of the summary page."""
     pages = folder / FOLDER
     pages.mkdir(exist_ok=True)
     for old in pages.glob("*.md"):
@@ -75,24 +75,26 @@ def write(folder: Path, rows: Sequence[Row], runs: Sequence[Run]) -> Path:
 
 
 def _answer(rows: Sequence[Row], runs: Sequence[Run]) -> str:
-    """Return who lost writes and who none, of those about whom all is known."""
-    lost, kept, cured = [], [], []
-    for row in (each for each in rows if not each.words):
-        asked = [
-            each for each in QUESTIONS if each.name in row.asks and each.measure == "lost-writes"
+    """Summarise which systems lost writes and which, given enough runs, lost none."""
+    lost, lossless, fixable = [], [], []
+    for row in (row for row in rows if not row.words):
+        questions = [
+            question
+            for question in QUESTIONS
+            if question.name in row.asks and question.measure == "lost-writes"
         ]
-        found = [(counted(runs, row, question), question) for question in asked]
-        wrong = [question for each, question in found if _is_finding(each, question)]
-        if wrong:
+        cells = [(counted(runs, row, question), question) for question in questions]
+        failed = [question for cell_runs, question in cells if _is_finding(cell_runs, question)]
+        if failed:
             lost.append(row.title)
-            if all([*_cures(row, question, rows, runs)] for question in wrong):
-                cured.append(row.title)
-        elif all(len(each) >= RUNS_MIN for each, _ in found):
-            kept.append(row.title)
+            if all([*_cures(row, question, rows, runs)] for question in failed):
+                fixable.append(row.title)
+        elif all(len(cell_runs) >= RUNS_MIN for cell_runs, _ in cells):
+            lossless.append(row.title)
     sentences = [
         f"**{listed(lost, len(lost))} lost acknowledged writes.**" if lost else "",
-        f"With the settings below them, {listed(cured)} lost none." if cured else "",
-        f"{listed(kept, len(kept))} lost none at all." if kept else "",
+        f"With the settings below them, {listed(fixable)} lost none." if fixable else "",
+        f"{listed(lossless, len(lossless))} lost none at all." if lossless else "",
     ]
     return "\n".join(filter(None, sentences))
 
@@ -106,7 +108,7 @@ def _is_finding(found: Sequence[Run], question: Question) -> bool:
 
 
 def _values(found: Sequence[Run], question: Question) -> list[float]:
-    return [value for each in found if (value := each.figures[question.measure]) is not None]
+    return [value for run in found if (value := run.figures[question.measure]) is not None]
 
 
 def _range(found: Sequence[Run], question: Question) -> str:
@@ -120,17 +122,17 @@ def _range(found: Sequence[Run], question: Question) -> str:
 def _cell(row: Row, question: Question, runs: Sequence[Run]) -> str:
     if question.name not in row.asks:
         return ""
-    found = counted(runs, row, question)
-    if len(found) < RUNS_MIN:
-        longer = _values(counted(runs, row, question, busy=True), question)
-        if len(longer) < RUNS_MIN:
+    cell_runs = counted(runs, row, question)
+    if len(cell_runs) < RUNS_MIN:
+        busy_values = _values(counted(runs, row, question, busy=True), question)
+        if len(busy_values) < RUNS_MIN:
             return DASH
-        most = written(question.measure, max(longer))
+        most = written(question.measure, max(busy_values))
         return most if most == NO_OUTAGE else f"at most {most}"
-    text = _range(found, question)
+    text = _range(cell_runs, question)
     if question.measure == "isolation-level":  # the weakest that any run showed
-        text = written(question.measure, min(_values(found, question)))
-    if _is_finding(found, question):
+        text = written(question.measure, min(_values(cell_runs, question)))
+    if _is_finding(cell_runs, question):
         return f"**[{text}]({FOLDER}/{_name(row, question)})**"
     return "none" if question.right == 0 else text
 
@@ -140,7 +142,7 @@ def _confirmed(run: Run, question: Question) -> str:
     if question.judge in run.violated:
         return question.judge
     if question.judge == "isolation" and level is not None and level < Level.SNAPSHOT_ISOLATION:
-        return "lost updates"  # found, though the system promises no level that rules them out
+        return "lost updates"  # found, though the system guarantees no level that rules them out
     return DASH
 
 
@@ -149,17 +151,21 @@ def _called(row: Row) -> str:
 
 
 def _table(rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
-    shown = [row for row in rows if any(each.row == row.name and not each.doubt for each in runs)]
-    yield f"| | {' | '.join(each.heading for each in QUESTIONS)} |"
+    shown = [row for row in rows if any(run.row == row.name and not run.doubt for run in runs)]
+    yield f"| | {' | '.join(question.heading for question in QUESTIONS)} |"
     yield "|---" * (len(QUESTIONS) + 1) + "|"
     for before, row in pairwise([None, *shown]):
         assert row is not None, "only the first one has none before it"
-        found = " | ".join(_cell(row, question, runs) for question in QUESTIONS)
-        again = before is not None and before.system == row.system
-        yield f"| {f'… {row.words}' if again else _called(row)} | {found} |"
-    asked = {command(each, "--leader etcd"): each for each in reversed(QUESTIONS)}
-    lines = [f"{line}  # {each.heading.partition(':')[0]}" for line, each in asked.items()]
-    busy = any(_cell(row, each, runs).startswith("at most") for row in shown for each in QUESTIONS)
+        results = " | ".join(_cell(row, question, runs) for question in QUESTIONS)
+        same_system = before is not None and before.system == row.system
+        yield f"| {f'… {row.words}' if same_system else _called(row)} | {results} |"
+    commands = {command(question, "--leader etcd"): question for question in reversed(QUESTIONS)}
+    lines = [
+        f"{line}  # {question.heading.partition(':')[0]}" for line, question in commands.items()
+    ]
+    busy = any(
+        _cell(row, question, runs).startswith("at most") for row in shown for question in QUESTIONS
+    )
     earlier = any(run.metric_definitions == 1 and "write-outage" in run.figures for run in runs)
     yield TAIL.format(
         commands="\n".join(reversed(lines)),
@@ -168,47 +174,47 @@ def _table(rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
     )
     yield "| | options | version | tried | who replaces its leader, and what isn't as it ships |"
     yield "|---|---|---|---|---|"
-    told: set[tuple[str, str]] = set()
+    printed: set[tuple[str, str]] = set()
     for row in shown:
-        own = [each for each in runs if each.row == row.name and not each.doubt]
-        versions, dates = (sorted({getattr(each, name) for each in own}) for name in _STAMPS)
+        row_runs = [run for run in runs if run.row == row.name and not run.doubt]
+        versions, dates = (sorted({getattr(run, name) for run in row_runs}) for name in _STAMPS)
         sentences = re.split(r"(?<=\.) ", row.conditions())
-        new = [each for each in sentences if (row.system, each) not in told]
-        told.update((row.system, each) for each in new)
+        new = [sentence for sentence in sentences if (row.system, sentence) not in printed]
+        printed.update((row.system, sentence) for sentence in new)
         cells = _called(row), f"`{row.options}`", listed(versions), dates[-1], " ".join(new)
         yield f"| {' | '.join(cells)} |"
 
 
 def _cures(row: Row, question: Question, rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
-    """Yield the settings of the same system with which it did not happen."""
-    for each in rows:
-        if each.system == row.system and each is not row and question.name in each.asks:
-            found = counted(runs, each, question)
-            if len(found) >= RUNS_MIN and not _is_finding(found, question):
-                yield f"`{' '.join(f'--set {setting}' for setting in each.set)}` ({each.words})"
+    """Yield the settings of the same system under which the anomaly did not occur."""
+    for other in rows:
+        if other.system == row.system and other is not row and question.name in other.asks:
+            cell_runs = counted(runs, other, question)
+            if len(cell_runs) >= RUNS_MIN and not _is_finding(cell_runs, question):
+                yield f"`{' '.join(f'--set {setting}' for setting in other.set)}` ({other.words})"
 
 
 def _finding(
     row: Row, question: Question, rows: Sequence[Row], runs: Sequence[Run]
 ) -> Iterator[str]:
-    """Yield the page of a cell that speaks against a system."""
-    found = counted(runs, row, question)
-    sentence = question.finding.format(system=_called(row), value=_range(found, question))
+    """Yield the lines of the page for a cell that shows an anomaly."""
+    cell_runs = counted(runs, row, question)
+    sentence = question.finding.format(system=_called(row), value=_range(cell_runs, question))
     yield f"# {sentence[0].upper()}{sentence[1:]}"
     yield ""
-    says = row.says.get(question.name)
-    if says:
-        sentence, source = says
+    documented = row.says.get(question.name)
+    if documented:
+        sentence, source = documented
         yield f"{sentence} ([source]({source}))"
     else:
         yield "Nothing in its documentation was found that explains this. Take it with care."
-    checks = question.witness, question.judge  # the first one judges only what is promised
-    seen = [(each, name) for name in checks for each in found if name in each.witnesses]
-    for run, name in seen[:1]:
-        yield f"For example, with seed {run.seed}: {run.witnesses[name]}"
-    if sum(map(question.is_wrong, _values(found, question))) == 1:
-        # As many runs with another setting may have missed it by chance: that is no cure.
-        yield f"Only one of {len(found)} runs showed it, so yours may not. Take it with care."
+    checks = question.witness, question.judge  # the first checks only what is guaranteed
+    examples = [(run, name) for name in checks for run in cell_runs if name in run.witnesses]
+    for example, name in examples[:1]:
+        yield f"For example, with seed {example.seed}: {example.witnesses[name]}"
+    if sum(map(question.is_wrong, _values(cell_runs, question))) == 1:
+        # Runs with other settings may have missed so rare an anomaly, so suggest no fix.
+        yield f"Only one of {len(cell_runs)} runs showed it, so yours may not. Take it with care."
     elif cures := [*_cures(row, question, rows, runs)]:
         yield f"It did not happen with {' or '.join(cures)}."
     yield ""
@@ -218,10 +224,16 @@ def _finding(
     yield ""
     yield "| seed | version | result | acknowledged writes | confirmed by | what the fault did |"
     yield "|---:|---|---:|---:|---|---|"
-    for each in found:
-        result = written(question.measure, each.figures[question.measure])
-        writes = written(ACKNOWLEDGED, each.figures.get(ACKNOWLEDGED))
-        cells = each.seed, each.version, result, writes, _confirmed(each, question)
-        yield f"| {' | '.join(map(str, cells))} | {'; '.join(each.evidence)} |"
+    for run in cell_runs:
+        result = written(question.measure, run.figures[question.measure])
+        writes = written(ACKNOWLEDGED, run.figures.get(ACKNOWLEDGED))
+        cells = (
+            run.seed,
+            run.version,
+            result,
+            writes,
+            _confirmed(run, question),
+        )
+        yield f"| {' | '.join(map(str, cells))} | {'; '.join(run.evidence)} |"
     yield ""
     yield "[The record](../record.md)"

@@ -1,28 +1,28 @@
-"""What the record asks of every system."""
+"""The columns of the database results: the metrics collected for every system."""
 
 from collections.abc import Sequence
 from dataclasses import dataclass
 
-SMALL = ("cluster.nodes=3", "workload.arrival.rate=30/s")  # a laptop carries that
+SMALL = ("cluster.nodes=3", "workload.arrival.rate=30/s")  # a load that a laptop can sustain
 
 
 @dataclass(frozen=True, slots=True)
 class Question:
-    """A column: one measure of a scenario."""
+    """A column: one metric of a scenario."""
 
-    name: str  # in rows.toml and in addresses
+    name: str  # used in rows.toml and in page names
     heading: str
     scenario: str
     measure: str
-    right: float | None  # what it has to be; None: nothing is wrong with any value
+    right: float | None  # the correct value; None: any value is acceptable
     finding: str  # "{system} lost {value} ..."
-    witness: str = ""  # the check that shows one case
-    judge: str = ""  # one that comes to the same by another way
+    witness: str = ""  # the check that provides an example
+    judge: str = ""  # an independent check that confirms the finding
     settings: Sequence[str] = ()
-    timed: bool = False  # a busy machine spoils it: it counts seconds, and not what is gone
+    timed: bool = False  # it measures time, so an overloaded machine invalidates it
 
     def is_wrong(self, value: float) -> bool:
-        """Return whether a run with this value speaks against the system."""
+        """Return whether this value of the metric is an anomaly."""
         return self.right is not None and value != self.right
 
 

@@ -1,4 +1,4 @@
-"""The systems of the record: ``rows.toml``."""
+"""The rows of the database results: the systems and settings in ``rows.toml``."""
 
 import re
 from collections.abc import Mapping, Sequence
@@ -23,24 +23,24 @@ class Row:
     """One system with one choice of settings."""
 
     system: str
-    words: str = ""  # for its settings, "" without any
+    words: str = ""  # describes its settings; "" if it has none
     set: Sequence[str] = ()
-    asks: Sequence[str] = tuple(each.name for each in QUESTIONS)
+    asks: Sequence[str] = tuple(question.name for question in QUESTIONS)
     says: Mapping[str, Sequence[str]] = field(default_factory=dict)  # a sentence and its source
 
     @property
     def name(self) -> str:
-        """Its name in addresses: "redis", "galera-reads-that-wait"."""
+        """The name used in file names and links: "redis", "galera-reads-that-wait"."""
         return re.sub(r"\W+|_", "-", f"{self.system} {self.words}".strip())
 
     @property
     def title(self) -> str:
-        """What readers call it."""
+        """The system's display name."""
         return load_backend(self.system).title
 
     @property
     def side(self) -> str:
-        """On which side it runs."""
+        """The side that the system runs on."""
         return load_backend(self.system).family.value
 
     def version(self) -> str:
@@ -52,11 +52,13 @@ class Row:
 
     @property
     def options(self) -> str:
-        """What chooses it, on the command line."""
-        return " ".join([f"--{self.side} {self.system}", *(f"--set {each}" for each in self.set)])
+        """The command-line options that select this system and its settings."""
+        return " ".join(
+            [f"--{self.side} {self.system}", *(f"--set {setting}" for setting in self.set)]
+        )
 
     def conditions(self) -> str:
-        """Return who replaces its leader, and which of its settings are not as it ships them."""
+        """Describe the system's failover mechanism and the settings that differ from defaults."""
         changes = [f"cluster.{self.side}={self.system}", *self.set]
         scenario = load_scenario("real-crash", changes, [self.side])
         engine = load_backend(self.system).engine
@@ -64,13 +66,15 @@ class Row:
             return ""
         plan = scenario.plan
         hosts = {node: Host(node, "", "", Path()) for node in plan.nodes}  # none is started
-        words = engine(plan.backends[Family(self.side)].settings, hosts).conditions(self.title)
-        return words.removeprefix(f"{self.title}: ")
+        description = engine(plan.backends[Family(self.side)].settings, hosts).conditions(
+            self.title
+        )
+        return description.removeprefix(f"{self.title}: ")
 
 
 def command(question: Question, options: str, seeds: str = "--seeds 1-5") -> str:
-    """Return what runs the scenario of a question."""
-    settings = [f"--set {each}" for each in question.settings]
+    """Return the command line that runs the scenario of a question."""
+    settings = [f"--set {setting}" for setting in question.settings]
     return " ".join(["replication run", question.scenario, options, *settings, seeds])
 
 

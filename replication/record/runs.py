@@ -1,4 +1,4 @@
-"""The runs behind the record: which are missing, doing them, and ``record.json``."""
+"""Finds and executes the runs for the database results, and stores them in ``record.json``."""
 
 import json
 import os
@@ -19,13 +19,13 @@ from replication.record.rows import Row, command
 
 FORMAT = 2
 FILE = "record.json"
-TRIES = 2  # of a run that does not answer everything, say because the machine was busy
+TRIES = 2  # attempts at a run with incomplete results, for example on an overloaded machine
 ACKNOWLEDGED = "acknowledged-writes"
 
 
 @dataclass(frozen=True, slots=True)
 class Job:
-    """One run to do."""
+    """One run to execute."""
 
     row: Row
     scenario: str
@@ -34,31 +34,31 @@ class Job:
 
     @property
     def key(self) -> tuple[str, str, int]:
-        """Return what no other run of the record has."""
+        """The unique identifier of the run: row name, scenario and seed."""
         return self.row.name, self.scenario, self.seed
 
     @property
     def questions(self) -> list[Question]:
-        """Return what is asked of it."""
-        asked = (each for each in QUESTIONS if each.name in self.row.asks)
-        return [each for each in asked if each.scenario == self.scenario]
+        """The columns that this run provides results for."""
+        row_questions = (question for question in QUESTIONS if question.name in self.row.asks)
+        return [question for question in row_questions if question.scenario == self.scenario]
 
 
 @dataclass(frozen=True, slots=True)
 class Run:
-    """What one run has shown."""
+    """The results of one run."""
 
     row: str
     scenario: str
     seed: int
     version: str
     date: str
-    figures: dict[str, float | None] = field(default_factory=dict)  # by measure
-    violated: list[str] = field(default_factory=list)  # checks, promised or not
-    evidence: list[str] = field(default_factory=list)  # what the faults did, in words
-    doubt: str = ""  # why it shows nothing
-    busy: bool = False  # the machine was: its times show nothing
-    witnesses: dict[str, str] = field(default_factory=dict)  # by check: the first one, in words
+    figures: dict[str, float | None] = field(default_factory=dict)  # by metric name
+    violated: list[str] = field(default_factory=list)  # violated checks, guaranteed or not
+    evidence: list[str] = field(default_factory=list)  # descriptions of the faults' effects
+    doubt: str = ""  # why the run is inconclusive; "" if it is valid
+    busy: bool = False  # the machine was overloaded, so timings are invalid
+    witnesses: dict[str, str] = field(default_factory=dict)  # by check: its first example, as text
     metric_definitions: int = 1  # see ``RunFindings``
 
     @property
@@ -67,123 +67,137 @@ class Run:
         return self.row, self.scenario, self.seed
 
     def answers(self, question: Question) -> bool:
-        """Return whether it shows something about a question of its scenario."""
+        """Return whether the run has a valid result for a question of its scenario."""
         return not self.doubt and not (self.busy and question.timed)
 
 
 def read(folder: Path) -> list[Run]:
-    """Return the runs that a folder has; none if there is no record yet."""
-    place = folder / FILE
+    """Return the runs stored in a folder; none if it has no ``record.json`` yet."""
+    path = folder / FILE
     try:
-        record = json.loads(place.read_text(encoding="utf-8"))
-        check_format(place, record["format"], FORMAT)
-        return [Run(**each) for each in record["runs"]]
+        record = json.loads(path.read_text(encoding="utf-8"))
+        check_format(path, record["format"], FORMAT)
+        return [Run(**fields) for fields in record["runs"]]
     except FileNotFoundError:
         return []
     except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise ConfigError([f"{place}: this is no record ({error}); move it away"]) from None
+        raise ConfigError([f"{path}: this is no record ({error}); move it away"]) from None
 
 
 def write(folder: Path, runs: Iterable[Run]) -> None:
-    """Store the runs, whole or not at all."""
-    place = folder / FILE
-    found = [asdict(each) for each in sorted(runs, key=lambda each: each.key)]
-    part = place.with_suffix(".part")
-    part.write_text(json.dumps({"format": FORMAT, "runs": found}, indent=1) + "\n")
-    os.replace(part, place)
+    """Store the runs atomically."""
+    path = folder / FILE
+    records = [asdict(run) for run in sorted(runs, key=lambda run: run.key)]
+    temporary = path.with_suffix(".part")
+    temporary.write_text(json.dumps({"format": FORMAT, "runs": records}, indent=1) + "\n")
+    os.replace(temporary, path)
 
 
 def missing(rows: Iterable[Row], runs: Iterable[Run], seeds: Sequence[int]) -> list[Job]:
-    """Return the runs that are not there, or that were done with another version.
+    """Return the runs that are missing, inconclusive or from another version of the system.
 
-    Outages of an earlier definition are measured again too.
+    Runs whose outages were measured under an earlier metric definition are repeated too.
     """
-    there = {each.key: each for each in runs}
-    found: dict[tuple[str, str, int], Job] = {}
+    existing = {stored.key: stored for stored in runs}
+    jobs: dict[tuple[str, str, int], Job] = {}
     for row in rows:
         version = row.version()
-        for question in (each for each in QUESTIONS if each.name in row.asks):
+        for question in (column for column in QUESTIONS if column.name in row.asks):
             for seed in seeds:
                 job = Job(row, question.scenario, question.settings, seed)
-                run = there.get(job.key)
+                run = existing.get(job.key)
                 if (
                     run is None
                     or run.version != version
                     or not run.answers(question)
                     or (question.timed and run.metric_definitions < METRIC_DEFINITIONS)
                 ):
-                    found.setdefault(job.key, job)
-    return [*found.values()]
+                    jobs.setdefault(job.key, job)
+    return [*jobs.values()]
 
 
 def perform(job: Job) -> Run:
-    """Do a run. One that this machine refuses says why in its doubt, and has no figures.
+    """Execute a run. If it fails on this machine, ``doubt`` says why and there are no metrics.
 
-    It stays in ``runs/`` as any other: only the logs of its nodes can explain a rare finding.
+    The run is kept in ``runs/`` like any other: only the node logs can explain a rare finding.
     """
     row, version = job.row, job.row.version()
     date = datetime.now(UTC).date().isoformat()
     changes = [f"cluster.{row.side}={row.system}", *row.set, *job.settings]
     scenario = load_scenario(job.scenario, changes, [row.side])
-    again = command(job.questions[0], row.options, f"--seed {job.seed}")
+    rerun_command = command(job.questions[0], row.options, f"--seed {job.seed}")
     try:
-        side = run(scenario, [row.side], job.seed, again=again).sides[row.side]
+        side = run(scenario, [row.side], job.seed, again=rerun_command).sides[row.side]
     except ReplicationError as error:
         return Run(*job.key, version, date, doubt=str(error))
     return Run(
         *job.key,
         version,
         date,
-        {each: measure(side, each) for each in (ACKNOWLEDGED, *_measures(job.scenario))},
-        [each.check for each in side.findings.values() if each.verdict is Verdict.VIOLATED],
-        [each.words for each in side.faults if each.words],
+        {name: measure(side, name) for name in (ACKNOWLEDGED, *_measures(job.scenario))},
+        [
+            finding.check
+            for finding in side.findings.values()
+            if finding.verdict is Verdict.VIOLATED
+        ],
+        [fault.words for fault in side.faults if fault.words],
         _doubt(side),
         side.machine.too_busy,
-        {each.check: each.witnesses[0].words for each in side.findings.values() if each.witnesses},
+        {
+            finding.check: finding.witnesses[0].words
+            for finding in side.findings.values()
+            if finding.witnesses
+        },
         METRIC_DEFINITIONS,
     )
 
 
 def _measures(scenario: str) -> Iterator[str]:
-    return (each.measure for each in QUESTIONS if each.scenario == scenario)
+    return (question.measure for question in QUESTIONS if question.scenario == scenario)
 
 
 def _doubt(side: SideFindings) -> str:
-    """Return why a run shows nothing: also where nobody knows whether its fault struck."""
-    idle = [f"fault {each.number} did nothing" for each in side.faults if not each.effective]
+    """Return why a run is inconclusive, or "". A fault without a confirmed effect is a reason."""
+    ineffective = [
+        f"fault {fault.number} did nothing" for fault in side.faults if not fault.effective
+    ]
     reasons = [*side.problems, "it was interrupted" if side.interrupted else "", side.unserved]
-    return next(filter(None, [*reasons, *idle]), "")
+    return next(filter(None, [*reasons, *ineffective]), "")
 
 
 def done(jobs: Sequence[Job], workers: int) -> Iterator[Run]:
-    """Do many runs, so many at once; yield each as it ends, and again one that showed nothing."""
-    # A new process for each: what one leaves behind is not in the way of the next.
+    """Execute jobs on ``workers`` processes; yield each run as it ends.
+
+    A run that has metrics but does not answer all its questions is retried, up to ``TRIES``
+    attempts in total.
+    """
+    # One process per run, so that leftover state cannot affect the next run.
     pool = ProcessPoolExecutor(
         workers, get_context("spawn"), die_with_launcher, max_tasks_per_child=1
     )
     with pool:
-        left = [*jobs]
+        pending = [*jobs]
         for _ in range(TRIES):
-            works = {pool.submit(perform, job): job for job in left}
-            left = []
+            futures = {pool.submit(perform, job): job for job in pending}
+            pending = []
             try:
-                for work in as_completed(works):
-                    found = work.result()
-                    job = works[work]
-                    if found.figures and not all(map(found.answers, job.questions)):
-                        left.append(job)
-                    yield found
+                for future in as_completed(futures):
+                    result = future.result()
+                    job = futures[future]
+                    if result.figures and not all(map(result.answers, job.questions)):
+                        pending.append(job)
+                    yield result
             except BaseException:
                 pool.shutdown(cancel_futures=True)
                 raise
 
 
 def counted(runs: Iterable[Run], row: Row, question: Question, *, busy: bool = False) -> list[Run]:
-    """Return the runs that a cell is made of; with ``busy`` those of a busy machine too."""
+    """Return the valid runs for a cell; with ``busy`` also those on an overloaded machine."""
     return [
-        each
-        for each in runs
-        if (each.row, each.scenario) == (row.name, question.scenario)
-        and (each.answers(question) or (busy and not each.doubt))
-        and each.figures.get(question.measure) is not None
+        stored
+        for stored in runs
+        if (stored.row, stored.scenario) == (row.name, question.scenario)
+        and (stored.answers(question) or (busy and not stored.doubt))
+        and stored.figures.get(question.measure) is not None
     ]

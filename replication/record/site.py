@@ -1,4 +1,4 @@
-"""The manual, the record, the labs and the live page as static files, which load nothing else.
+"""Builds a self-contained static site: the manual, database results, labs and live page.
 
 The manual is Markdown with links that work in the repository; Sphinx turns it into pages.
 """
@@ -15,7 +15,7 @@ from replication.errors import ConfigError
 from replication.live.site import export
 
 LABS = "replication/lab/course"
-CHAPTERS = {  # pages in the order of the menu; what is not there is left out
+CHAPTERS = {  # pages in menu order; missing pages are skipped
     "Manual": (
         "docs/record",
         *(f"docs/{name}" for name in ("start", "scenarios", "results", "verdicts", "systems")),
@@ -26,7 +26,9 @@ CHAPTERS = {  # pages in the order of the menu; what is not there is left out
     "Labs": ("labs/*",),
     "Findings": ("docs/record/*",),
 }
-LIVE = 'Both clusters in your browser: <a href="live/index.html">break them</a>.'  # no page of ours
+LIVE = (
+    'Both clusters in your browser: <a href="live/index.html">break them</a>.'  # not a Sphinx page
+)
 ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <circle cx="5" cy="8" r="4.5" fill="#3f4fb5"/><circle cx="11" cy="8" r="4.5" fill="#2fa084"/>
 </svg>
@@ -41,7 +43,7 @@ SETTINGS: dict[str, Any] = {
     "project": "replication",
     "html_title": "replication",
     "extensions": "myst_parser",
-    "myst_heading_anchors": 4,  # as GitHub has them
+    "myst_heading_anchors": 4,  # heading anchors as on GitHub
     "highlight_language": "none",
     "html_theme": "furo",
     "html_static_path": "_static",
@@ -53,7 +55,7 @@ SETTINGS: dict[str, Any] = {
 
 
 def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
-    """Write the site of a clone of the repository into ``folder``; return what is wrong with it.
+    """Build the site from the clone at ``root`` into ``folder``; return Sphinx's warnings.
 
     The live page needs ``pyodide``, see ``live.site.export``.
     """
@@ -63,30 +65,30 @@ def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
         from sphinx.application import Sphinx
     except ModuleNotFoundError:
         raise ConfigError([f"the site needs Sphinx: {install_command('site')}"]) from None
-    with TemporaryDirectory() as place:
-        source = Path(place) / "source"
+    with TemporaryDirectory() as temporary:
+        source = Path(temporary) / "source"
         _gather(root, source, live=bool(pyodide))
-        warnings = Path(place) / "warnings"
-        with warnings.open("w+") as said:
+        warnings = Path(temporary) / "warnings"
+        with warnings.open("w+") as log:
             Sphinx(
                 source,
                 None,
                 folder,
-                Path(place) / "trees",
+                Path(temporary) / "trees",
                 "html",
                 SETTINGS,
                 status=None,
-                warning=said,
+                warning=log,
             ).build()
-            said.seek(0)
-            problems = [line.replace(f"{source}/", "") for line in said.read().splitlines()]
+            log.seek(0)
+            problems = [line.replace(f"{source}/", "") for line in log.read().splitlines()]
     if pyodide:
         export(folder / "live", pyodide)
     return problems
 
 
 def _gather(root: Path, source: Path, *, live: bool) -> None:
-    """Put all pages together, so that links between them hold."""
+    """Copy all pages into one source tree, so that the links between them work."""
     ignored = shutil.ignore_patterns("*.toml", "*.json")
     for name in ("docs", "scenarios"):
         shutil.copytree(root / name, source / name, ignore=ignored)
@@ -101,15 +103,15 @@ def _gather(root: Path, source: Path, *, live: bool) -> None:
     for page in source.rglob("*.md"):
         text = page.read_text(encoding="utf-8")
         page.write_text(re.sub(r"(\]\([./]*)README\.md", r"\1index.md", text), encoding="utf-8")
-    first = (root / "README.md").read_text(encoding="utf-8")
+    readme = (root / "README.md").read_text(encoding="utf-8")
     menu = "\n".join(_menu(source))
-    parts = [first, *([LIVE] if live else []), menu]
+    parts = [readme, *([LIVE] if live else []), menu]
     (source / "index.md").write_text("\n\n".join(parts), encoding="utf-8")
 
 
 def _menu(source: Path) -> Iterator[str]:
     for chapter, names in CHAPTERS.items():
-        pages = [found for name in names for found in sorted(source.glob(f"{name}.md"))]
+        pages = [path for name in names for path in sorted(source.glob(f"{name}.md"))]
         if pages:
             yield f"```{{toctree}}\n:hidden:\n:caption: {chapter}\n"
             yield from (str(page.relative_to(source).with_suffix("")) for page in pages)

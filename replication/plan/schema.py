@@ -78,7 +78,7 @@ def entry(default: Any, meaning: str, example: Any = None, **limits: Any) -> Any
 
 
 class RunSection(Section):
-    """``[run]``: how long each part takes."""
+    """``[run]``: phase durations and other options of the run."""
 
     duration: Duration = entry(10_000_000_000, "length of the load, warm-up included")
     warmup: Duration = entry(1_000_000_000, "first part of the load, not measured")
@@ -112,7 +112,7 @@ class ClusterSection(Section):
 
 
 class KeysTable(Section):
-    """``workload.keys``: which keys are used."""
+    """``workload.keys``: number and distribution of keys."""
 
     count: int = entry(100, "how many there are", ge=1, le=KEYS_MAX)
     pick: Pick = entry(Pick.UNIFORM, "how they are chosen")
@@ -145,7 +145,7 @@ Level: TypeAlias = Annotated[str, BeforeValidator(level_spelling)]
 
 
 class LevelsTable(Section):
-    """``workload.consistency``: the levels that requests ask for."""
+    """``workload.consistency``: consistency levels of requests."""
 
     leader: dict[str, Level] = entry({}, "by kind of operation", {"get": "lease"})
     leaderless: dict[str, Level] = entry({}, "the same", {"get": "one", "put": "quorum"})
@@ -181,7 +181,7 @@ class UpdateTable(Section):
 
 
 class WorkloadSection(Section):
-    """``[workload]``: what the clients do."""
+    """``[workload]``: the clients and their operations."""
 
     kind: WorkloadKind = entry(WorkloadKind.REGISTER, "what a key is, or a workload of YCSB")
     clients: int | None = entry(
@@ -226,7 +226,7 @@ class WorkloadSection(Section):
 
 
 class MomentTable(Section):
-    """``[[moment]]``: where ``replication live`` stops, and what it says there."""
+    """``[[moment]]``: a pause with an explanation in ``replication live``."""
 
     at: Duration = Field(description="after the start of the load", examples=["2s"])
     say: str = Field(min_length=1, description="one or two sentences", examples=["Look at n3."])
@@ -242,7 +242,7 @@ class TargetTable(Section):
 
 
 class FaultTable(Section):
-    """``[[fault]]``: what goes wrong, when, and on which nodes."""
+    """``[[fault]]``: a fault to inject, with its timing and target."""
 
     kind: FaultKind | None = entry(None, "what goes wrong", "kill")
     at: Duration | None = entry(None, "when it begins, after the start of the load", "2s")
@@ -313,7 +313,7 @@ class VariantTable(Section):
 
 
 class WhenTable(Section):
-    """``expect.when``: the settings with which something is expected."""
+    """``expect.when``: the settings under which an expectation applies."""
 
     leader: dict[str, dict[str, Any]] = {}
     leaderless: dict[str, dict[str, Any]] = {}
@@ -388,7 +388,7 @@ DelayValue: TypeAlias = Annotated[
 
 
 class NetworkTable(Section):
-    """``simulation.network``: what happens to every message; faults come on top."""
+    """``simulation.network``: baseline for all messages; faults add to it."""
 
     delay: DelayValue | None = entry(None, "one way, between nodes; or a distribution", "90us")
     client_delay: DelayValue | None = entry(
@@ -403,7 +403,7 @@ class NetworkTable(Section):
 
 
 class DiskTable(Section):
-    """``simulation.disk``: how slow the disks are."""
+    """``simulation.disk``: disk latency."""
 
     commit: DelayValue | None = entry(None, "one sync, whatever it covers", "500us")
 
@@ -420,14 +420,14 @@ class ProcessorTable(Section):
 
 
 class ClockTable(Section):
-    """``simulation.clock``: how wrong the clocks are; each node draws its own error."""
+    """``simulation.clock``: clock skew and drift, drawn for each node."""
 
     offset: Duration = entry(0, "of the wall clock, at most")
     drift_ppm: int = entry(0, "parts per million too fast or slow, at most", ge=0, le=DRIFT_PPM_MAX)
 
 
 class SimulationTable(Section):
-    """``[simulation]``: the simulated machine room. Real runs ignore it."""
+    """``[simulation]``: the simulated hardware. Real runs ignore it."""
 
     network: NetworkTable = NetworkTable()
     disk: DiskTable = DiskTable()
@@ -455,7 +455,7 @@ SwarmFaultKind: TypeAlias = Literal[
 
 
 class SwarmTable(Section):
-    """``[swarm]``: the limits for ``fuzz``, each from and to.
+    """``[swarm]``: the ranges for ``fuzz``, as [low, high].
 
     The fuzzer draws one scenario per seed from these ranges. Both bounds are inclusive.
     """

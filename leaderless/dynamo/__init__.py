@@ -1,16 +1,16 @@
-"""A Dynamo-style key-value store as a pure core: any node serves, quorums of replicas agree.
+"""A Dynamo-style key-value store as a pure state machine: leaderless quorum replication.
 
-Begin with ``ring`` (which nodes hold a key) and ``quorum`` (what an operation waits for), then
-``coordinator``, ``writes`` and ``reads``. How replicas catch up is in ``hints`` and
-``anti_entropy``. The other modules have one subject each. ``node`` is what they share, ``core``
-hands them the inputs, ``invariants`` says what must hold at every step. What is kept when writes
-meet is in ``replication.values.versions``.
+Begin with ``ring`` (consistent hashing) and ``quorum`` (quorum sizes and pending requests), then
+``coordinator``, ``writes`` and ``reads``. Replicas catch up through ``hints`` and ``anti_entropy``.
+``node`` holds the state that all components share, ``core`` dispatches inputs to them, and
+``invariants`` checks safety at every step. Conflict resolution is in
+``replication.values.versions``.
 
-What a cluster guarantees, while disks keep what they were given:
+Guarantees, provided that disks do not lose synced data:
 
 - A write is acknowledged when W nodes have it on disk. These are primaries of its key, the first N
-  nodes on the ring. With ``quorum = "sloppy"``, or at level ANY, they may also be nodes that stand
-  in for dead primaries. The response names them all and marks the stand-ins; PR and PW count only
+  nodes on the ring. With ``quorum = "sloppy"``, or at level ANY, they may also be fallback nodes
+  for dead primaries. The response names them all and marks the fallbacks; PR and PW count only
   primaries.
 - ``versions = "dvv"``: an acknowledged write stays among the versions of its key, or a write that
   has read it does, while fewer than W disks are lost. A write replaces exactly what its context
@@ -24,28 +24,29 @@ What a cluster guarantees, while disks keep what they were given:
 - Updates (``storage_pb2.Update``, with ``"dvv"``): a counter includes every acknowledged increment
   once, and a set every element that was added and not removed by a client that had seen it. Clients
   need not read first. A retried increment may count twice, but only after 32 later ones.
-- ``resolve`` other than ``"siblings"``: a read returns what a merge function makes of the siblings.
-  ``"lww"`` and ``"max"`` show one of them, and the reader's next write replaces the others unseen.
+- ``resolve`` other than ``"siblings"``: a read returns the siblings as resolved by a merge
+  function. ``"lww"`` and ``"max"`` return one of them, and the reader's next write overwrites the
+  others, which it never saw.
 - R + W > N, counted in primaries: a read sees every write acknowledged before it began, or a later
   one that replaced it. That is not linearizable: a failed or unfinished write may be seen by one
   read, not by the next, and again by a third. With smaller R and W, reads may be stale.
 - ``per_region``: each region has N replicas. At LOCAL_QUORUM a read sees every write acknowledged
   at that level in its coordinator's region, and may miss those of other regions (``regions``).
-- A write that a primary has missed waits for it elsewhere as a hint. The hint arrives, unless it
-  was refused (``hints_max``, ``hint_window``), expired, or was lost in a crash before it was on
-  disk. Then read repair, anti-entropy or the next write has to help.
-- ``read_repair = "blocking"`` and 2R > N: what one read has returned, every later read returns too,
-  or what replaced it, since R replicas have it before the reader is answered.
-- With ``anti_entropy`` on, replicas that can talk to each other become equal, whatever they missed,
-  even if nobody reads.
+- A write that a primary has missed is stored on another node as a hint. The hint is delivered
+  unless it was refused (``hints_max``, ``hint_window``), expired, or was lost in a crash before it
+  was on disk. The primary then depends on read repair, anti-entropy or the next write.
+- ``read_repair = "blocking"`` and 2R > N: reads are monotonic. Every later read returns the same
+  version or its successor, since R replicas have it before the reader is answered.
+- With ``anti_entropy`` on, replicas that can reach each other converge, whatever they missed, even
+  without reads.
 - ``compare_and_set = "paxos"``: compare-and-set and LINEARIZABLE reads of a key are linearizable,
   as long as it is written in no other way, no replica loses its disk, and ``ring_changes`` is
   ``"joint"``. While a key moves to other nodes, both are refused. After QuorumTimeout and
-  Indefinite the outcome is open; a retry with the same write id finds out, unless 64 other clients
-  have changed the key since. Keys that also get plain writes have no such order, and WritesMixed
-  reports them.
-- An acknowledged compare-and-set is at W primaries, and never at less than a majority. So plain
-  reads see it as they see any write.
+  Indefinite the outcome is unknown; a retry with the same write id learns it, unless 64 other
+  clients have changed the key since. Keys that also get plain writes are not linearizable, and
+  WritesMixed reports them.
+- An acknowledged compare-and-set is stored on W primaries, and on at least a majority. So plain
+  reads see it like any other write.
 - ``purge = "time"``: a deleted key comes back if a replica or a hint with an old copy returns after
   the grace period, and DeleteUndone reports it. With ``"never"`` this cannot happen. With
   ``"after_repair"`` it can only if a message is in flight for longer than the grace period, if a
@@ -58,20 +59,21 @@ What a cluster guarantees, while disks keep what they were given:
   until its hints are delivered). With ``"eager"`` new owners answer before they have the data, and
   former owners keep their copies. A write that asked for fewer replicas than the settings do is not
   lost either, but new owners may get it late, as a hint.
-- A dead node that is being replaced is not waited for: the other owners are enough. What it alone
-  had acknowledged (W = 1) is lost with its disk.
-- After a refusal (QuorumUnreachable, InvalidRequest, Overloaded) nothing was done. After
+- A ring change does not wait for a dead node that is being replaced: the other owners suffice.
+  Writes that only this node had acknowledged (W = 1) are lost with its disk.
+- A refused operation (QuorumUnreachable, InvalidRequest, Overloaded) has no effect. After
   QuorumTimeout replicas may hold the write, and read repair may spread it.
 - A write that is retried with its write id takes effect once if the coordinator still has its
   version. Otherwise it may get a second dot. Reads never return the same write twice, but a version
   that others have replaced meanwhile can come back as their sibling.
-- No dot is used twice, whatever a disk forgets: every life of a node is an actor of its own. That
-  adds some twenty bytes per restart of a coordinator to each key that it wrote in that life.
+- No dot is used twice, even after data loss on disk: each process lifetime of a node (``life`` in
+  the code) is a separate actor. That adds about twenty bytes per restart of a coordinator to each
+  key that it wrote in that lifetime.
 
 Differences from the paper (DeCandia et al., SOSP 2007):
 
-- Primaries coordinate, also reads, and a fallback only if no primary is alive. In the paper any
-  node may coordinate a read (§4.5, §5).
+- Primaries coordinate reads as well as writes; a fallback coordinates only if no primary is alive.
+  In the paper any node may coordinate a read (§4.5, §5).
 - Dotted version vectors instead of vector clocks. With a clock per coordinator, two concurrent
   writes through the same one look like successors, or both are kept for ever. Vectors are not
   truncated; the paper drops the oldest entry of more than ten (§4.4).

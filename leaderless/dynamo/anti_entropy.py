@@ -1,13 +1,13 @@
 """Anti-entropy: replicas compare their Merkle trees and exchange what differs (Dynamo §4.7).
 
-In every interval a node sends the next of its peers the roots of the partitions that both hold.
-Where they differ, the two exchange the digests one level further down, until they reach a leaf and
-list its keys. A key that differs may only have a write in flight. So its versions are sent only if
-it still differs a little later and one side has not changed meanwhile (Riak also repeats its
+In every interval a node sends its next peer the root hashes of the partitions that both hold. Where
+they differ, the two exchange the digests one level further down, until they reach a leaf and list
+its keys. A key may differ only because a write is in flight. So its versions are sent only if it
+still differs a little later and one side has not changed meanwhile (Riak also repeats its
 comparison).
 
-An exchange has no state: every message can be answered by itself, so any may be lost or late. The
-bytes sent per second are limited, and messages wait here until they may go.
+The protocol is stateless: each message can be answered on its own, so any may be lost or late.
+Sending is throttled in bytes per second, and messages queue here until the throttle allows them.
 """
 
 from collections import deque
@@ -23,7 +23,7 @@ from replication.v1 import event_pb2
 from replication.values.versions import Versions, decode, fill_vector, vector_of
 
 CONFIRM_AFTER_NS: Final = 200_000_000  # a write in flight has usually arrived by then
-HURRY_NS: Final = 50_000_000  # until the next exchange if one is overdue
+HURRY_NS: Final = 50_000_000  # retry delay of an exchange that load has postponed
 DOUBTS_MAX: Final = 4096  # per peer; the next exchange finds the others
 BACKLOG_MAX: Final = 4096  # messages waiting for the throttle; more are dropped
 CHUNK_BYTES: Final = 64 * 1024
@@ -40,10 +40,10 @@ class _Doubts:
 
 @dataclass(slots=True)
 class _Exchange:
-    """What this node knows of its last exchange with a peer."""
+    """Statistics of the last exchange with a peer."""
 
     number: int
-    partitions: int  # that both hold
+    partitions: int  # number of partitions that both hold
     bytes_sent: int = 0
     answered: bool = False
     differing: int = 0
@@ -52,7 +52,7 @@ class _Exchange:
 
 
 class AntiEntropy:
-    """The exchanges of one node."""
+    """Runs the anti-entropy exchanges of one node."""
 
     def __init__(self, node: Node, forest: MerkleForest, due_ns: int) -> None:
         self._node = node
@@ -72,19 +72,19 @@ class AntiEntropy:
         now_ns = now.monotonic_ns
         interval_ns = self._node.settings.anti_entropy_ns
         if now_ns >= self._due_ns:
-            at_leisure = self._node.may_work_in_the_background()
-            self._due_ns = now_ns + (interval_ns if at_leisure else HURRY_NS)
-            if at_leisure:
+            has_capacity = self._node.may_work_in_the_background()
+            self._due_ns = now_ns + (interval_ns if has_capacity else HURRY_NS)
+            if has_capacity:
                 self._begin(now_ns)
-        for peer in [peer for peer, each in self._doubts.items() if each.due_ns <= now_ns]:
+        for peer in [peer for peer, doubts in self._doubts.items() if doubts.due_ns <= now_ns]:
             self._look_again(now_ns, peer, self._doubts.pop(peer))
         self._let_go(now_ns)
 
     def wake_at(self) -> int:
         """Return when ``wake`` next has something to do."""
         first_ns = min(self._due_ns, self._free_ns) if self._backlog else self._due_ns
-        for each in self._doubts.values():
-            first_ns = min(first_ns, each.due_ns)
+        for doubts in self._doubts.values():
+            first_ns = min(first_ns, doubts.due_ns)
         return first_ns
 
     def _begin(self, now_ns: int) -> None:
@@ -103,7 +103,7 @@ class AntiEntropy:
         roots = dynamo_pb2.MerkleRoots(
             exchange=number,
             partitions=shared,
-            digests=[self._forest.tree(each).root for each in shared],
+            digests=[self._forest.tree(partition).root for partition in shared],
         )
         self._exchanges[peer] = _Exchange(number, len(shared))
         self._send(peer, dynamo_pb2.AntiEntropy(roots=roots))
@@ -126,15 +126,15 @@ class AntiEntropy:
     # Messages.
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.AntiEntropy) -> None:
-        """Answer what ``sender`` says of its trees and keys."""
+        """Handle an anti-entropy message from ``sender`` and queue the replies."""
         now_ns = now.monotonic_ns
         answer = _Answer()
         if message.HasField("roots"):
             self._compare_roots(sender, message.roots, answer)
         if message.HasField("compared"):
             self._take_comparison(sender, message.compared)
-        for each in message.ranges:
-            self._compare_range(each, answer)
+        for subtree in message.ranges:
+            self._compare_range(subtree, answer)
         if message.keys:
             self._doubt(now_ns, sender, message.keys)
         if message.keys or message.ranges:
@@ -143,8 +143,8 @@ class AntiEntropy:
             self._confirm(sender, doubt, answer)
         if message.syncs:
             self._merge(sender, message.syncs, answer)
-        for each_answer in answer.messages:
-            self._send(sender, each_answer)
+        for reply in answer.messages:
+            self._send(sender, reply)
         self._let_go(now_ns)
 
     def _compare_roots(
@@ -190,10 +190,10 @@ class AntiEntropy:
                 digests = mine.get(key, 0), theirs.get(key, 0)
                 if digests[0] != digests[1] and len(doubts.keys) < DOUBTS_MAX:
                     doubts.keys.setdefault(key, digests)
-        found = len(doubts.keys) - before
-        self._node.counters["merkle_keys_doubted"] += found
+        added = len(doubts.keys) - before
+        self._node.counters["merkle_keys_doubted"] += added
         if sender in self._exchanges:
-            self._exchanges[sender].doubted += found
+            self._exchanges[sender].doubted += added
 
     def _confirm(self, sender: NodeId, doubt: dynamo_pb2.KeyDoubt, answer: "_Answer") -> None:
         mine = self._forest.digest(doubt.key)
@@ -209,17 +209,17 @@ class AntiEntropy:
 
     def _tell_difference(self, doubt: dynamo_pb2.KeyDoubt, answer: "_Answer") -> None:
         """Answer with this node's versions, unless the other side has seen them all."""
-        held = self._node.replica.siblings(doubt.key)
+        siblings = self._node.replica.siblings(doubt.key)
         encoded = self._node.replica.encoded(doubt.key)
         seen = vector_of(doubt.vector)
-        # Only dotted version vectors allow that conclusion. Elsewhere a vector covers versions that
-        # lost to none of those that are held.
-        if self._node.settings.versions is not Versions.DVV or seen == held.vector:
+        # Only dotted version vectors allow that conclusion. In the other schemes a vector may cover
+        # versions that no stored version supersedes.
+        if self._node.settings.versions is not Versions.DVV or seen == siblings.vector:
             answer.sync(doubt.key, encoded, reply=doubt.digest != 0)
-        elif seen.includes(held.vector):
+        elif seen.includes(siblings.vector):
             answer.sync(doubt.key, b"", reply=True)
         else:
-            answer.sync(doubt.key, encoded, reply=not held.vector.includes(seen))
+            answer.sync(doubt.key, encoded, reply=not siblings.vector.includes(seen))
 
     def _merge(
         self, sender: NodeId, syncs: Iterable[dynamo_pb2.KeySync], answer: "_Answer"
@@ -235,9 +235,9 @@ class AntiEntropy:
                     synced.bytes_differing += len(sync.key) + len(sync.siblings)
                     new = after.versions.keys() - before.versions.keys()
                     synced.write_ids.extend(after.versions[dot].write_id for dot in sorted(new))
-            held = node.replica.encoded(sync.key)
-            if sync.reply and held != sync.siblings:
-                answer.sync(sync.key, held, reply=False)
+            encoded = node.replica.encoded(sync.key)
+            if sync.reply and encoded != sync.siblings:
+                answer.sync(sync.key, encoded, reply=False)
         if synced.keys:
             node.counters["merkle_keys_synced"] += len(synced.keys)
             node.counters["merkle_bytes_differing"] += synced.bytes_differing
@@ -262,7 +262,7 @@ class AntiEntropy:
             self._node.outbox.send(peer, dynamo_pb2.DynamoMessage(anti_entropy=message))
 
     def _tell_exchange(self, peer: NodeId) -> None:
-        """Observe what the last exchange with ``peer`` found, if anything."""
+        """Emit an event for the last exchange with ``peer``, if it found differences."""
         exchange = self._exchanges.pop(peer, None)
         if exchange is None or not exchange.differing:
             return
@@ -278,7 +278,7 @@ class AntiEntropy:
 
 
 class _Answer:
-    """An answer, in messages of bounded size."""
+    """Builds a reply, split into messages of bounded size."""
 
     def __init__(self) -> None:
         self.messages: list[dynamo_pb2.AntiEntropy] = []
@@ -293,7 +293,7 @@ class _Answer:
         return self.messages[-1]
 
     def range(self, partition: int, node: int, digests: list[Digest]) -> None:
-        """Add the digests right below a node."""
+        """Add the digests of a tree node's children."""
         part = self.part(8 * len(digests))
         part.ranges.add(partition=partition, node=node, digests=digests)
 

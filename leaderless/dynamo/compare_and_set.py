@@ -1,18 +1,19 @@
 """Compare-and-set and linearizable reads: the proposers of Paxos. ``paxos`` has the acceptors.
 
-An attempt prepares a ballot at the N replicas of the key, and reads their state with the promises.
-If a majority promises and no proposal is unfinished, the merge of these states is the last one
-chosen. It decides whether the condition holds; if so, its successor is proposed. An unfinished
-proposal is completed first, since it may have been chosen (Paxos Made Simple, §2.2). A refused
-proposer waits for a random time and tries again.
+An attempt prepares a ballot at the N replicas of the key, whose promises include their state. If a
+majority promises and no proposal is unfinished, the merge of these states is the last chosen value.
+The condition is checked against it; if it holds, the new value is proposed. An unfinished proposal
+is completed first, since it may have been chosen (Paxos Made Simple, §2.2). A rejected proposer
+backs off for a random time and tries again.
 
-What a majority has accepted is chosen, but plain reads do not see that. So from then on it is a
-write like any other: the client is told once enough replicas have stored it, and the others get
-hints. A read or a refusal waits for the same if too few replicas have stored what it is based on.
+A value that a majority has accepted is chosen, but not yet visible to plain reads. So it is then
+replicated like any other write: the client is answered once enough replicas have stored it, and the
+others get hints. A read or a failed condition also waits for this if too few replicas have stored
+the value that it is based on.
 
-What the client may be told: if nothing was proposed, nothing happened. If a proposal was refused
-and no later one was chosen, others may still complete it, and the outcome is unknown. Each proposal
-has the last write of each client, so a completed write is recognised even after it was replaced.
+An operation that was never proposed has no effect. If its proposal was rejected and no later one
+was chosen, another node may still complete it, and the outcome is unknown. Each proposal lists the
+last write of each client, so a completed write is recognised even after it was overwritten.
 """
 
 from collections.abc import Callable, Iterable
@@ -46,7 +47,7 @@ class _Phase(Enum):
 
 @dataclass(slots=True)
 class _Round:
-    """One operation, over all its attempts."""
+    """The state of one operation across all its attempts."""
 
     origin: Origin
     body: Conditional
@@ -72,7 +73,7 @@ class _Round:
 
 
 class Proposers:
-    """The conditional operations that this node coordinates."""
+    """Paxos proposer for the conditional operations that this node coordinates."""
 
     def __init__(self, node: Node, acceptors: Acceptors, writes: Writes, rng: Random) -> None:
         self._node = node
@@ -89,7 +90,7 @@ class Proposers:
         self._prepare(now, _Round(origin, body, min(deadline_ns, timeout_ns)))
 
     def ring_changed(self, now: Instant) -> None:
-        """Begin all attempts anew: the keys may have other acceptors now."""
+        """Restart all attempts, since their keys may have other acceptors now."""
         for round_ in list(self._rounds.values()):
             self._wait(round_, now.monotonic_ns)
 
@@ -99,7 +100,7 @@ class Proposers:
         return settings.read_timeout_ns if is_read else settings.write_timeout_ns
 
     def plain_write(self, key: str) -> None:
-        """Warn if ``key`` also has conditional writes: this one is not."""
+        """Note an unconditional write, and warn if ``key`` also has conditional ones."""
         if self._acceptors.knows(key):
             self._tell_mixed(key)
 
@@ -144,10 +145,12 @@ class Proposers:
             self._finish(round_, Overloaded(text))
 
     def _retry_later(self, now: Instant, round_: _Round) -> None:
-        """Back off at random, longer each time, so that one of two proposers gets through."""
+        """Back off exponentially with jitter, so that one of two duelling proposers wins."""
         self._node.counters["ballots_lost"] += 1
-        most_ns = min(BACKOFF_MAX_NS, BACKOFF_MIN_NS << min(round_.attempts, 8))
-        self._wait(round_, now.monotonic_ns + self._rng.randint(most_ns // 4, most_ns))
+        backoff_max_ns = min(BACKOFF_MAX_NS, BACKOFF_MIN_NS << min(round_.attempts, 8))
+        self._wait(
+            round_, now.monotonic_ns + self._rng.randint(backoff_max_ns // 4, backoff_max_ns)
+        )
 
     def _wait(self, round_: _Round, due_ns: int) -> None:
         del self._rounds[round_.number]
@@ -216,7 +219,7 @@ class Proposers:
     # Messages.
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.Paxos) -> None:
-        """Answer as an acceptor, or take an acceptor's answer."""
+        """Handle a request as an acceptor, or an acceptor's reply as a proposer."""
         if message.WhichOneof("step") in ("prepare", "propose"):
             if self._node.name not in self._node.ring.preference(message.key):
                 return  # only the key's replicas are its acceptors
@@ -249,24 +252,29 @@ class Proposers:
             then(now, round_)
 
     def _may_win(self, round_: _Round) -> bool:
-        """Return whether a majority may still grant it. Dead nodes are not waited for."""
-        alive = [each for each in round_.replicas if self._node.alive(each)]
+        """Return whether the ballot can still win a majority without the dead nodes."""
+        alive = [replica for replica in round_.replicas if self._node.alive(replica)]
         possible = {*round_.granted, *alive}.difference(round_.refused)
         return len(possible) >= round_.majority
 
     def _promised(self, now: Instant, round_: _Round) -> None:
-        """Complete an unfinished proposal, or go on from what was chosen last."""
-        promises = [round_.promises[each] for each in round_.granted]
-        chosen = max((each.committed for each in promises), key=lambda each: rank(each.ballot))
-        half_done = max((each.accepted for each in promises), key=lambda each: rank(each.ballot))
+        """After phase 1: complete an unfinished proposal, or build on the last chosen value."""
+        promises = [round_.promises[replica] for replica in round_.granted]
+        chosen = max(
+            (proposal.committed for proposal in promises),
+            key=lambda proposal: rank(proposal.ballot),
+        )
+        unfinished = max(
+            (proposal.accepted for proposal in promises), key=lambda proposal: rank(proposal.ballot)
+        )
         round_.own = False
-        if rank(half_done.ballot) > rank(chosen.ballot):
+        if rank(unfinished.ballot) > rank(chosen.ballot):
             proposal = dynamo_pb2.Proposal()
-            proposal.CopyFrom(half_done)
+            proposal.CopyFrom(unfinished)
             self._propose(now, round_, proposal)
             return
         siblings = merge_answers(
-            {each: round_.promises[each].siblings for each in round_.granted},
+            {replica: round_.promises[replica].siblings for replica in round_.granted},
             decode,
             self._node.versioning,
         )
@@ -284,7 +292,7 @@ class Proposers:
             )
             self._propose(now, round_, proposal)
         elif not isinstance(answer, storage_pb2.CompareAndSetResponse) and all(
-            rank(each.committed.ballot) == rank(chosen.ballot) for each in promises
+            rank(promise.committed.ballot) == rank(chosen.ballot) for promise in promises
         ):
             self._finish(round_, answer)
         else:
@@ -297,7 +305,7 @@ class Proposers:
         siblings: Siblings,
         chosen: dynamo_pb2.Proposal,
     ) -> Answer | None:
-        """Return what to answer if these are the versions of the key, None to propose the write."""
+        """Check the condition against ``siblings``; return the answer, or None to propose."""
         if siblings.versions and not chosen.ballot.round:
             self._tell_mixed(body.key)
         last = _last_of(chosen.applied, body.write_id.client_id)
@@ -314,7 +322,7 @@ class Proposers:
         return refusal
 
     def _accepted(self, now: Instant, round_: _Round) -> None:
-        """Go on with what a majority has accepted: it is chosen."""
+        """After phase 2: commit the proposal, which a majority has accepted."""
         proposal, key = round_.proposal, round_.body.key
         siblings = decode(proposal.siblings)
         ((dot, version),) = siblings.versions.items()
@@ -330,7 +338,7 @@ class Proposers:
     def _learn(
         self, key: str, siblings: Siblings, proposal: dynamo_pb2.Proposal
     ) -> dynamo_pb2.Proposal:
-        """Store what was chosen; return the proposal without its siblings."""
+        """Store the chosen value locally; return the proposal without its siblings."""
         chosen = dynamo_pb2.Proposal(ballot=proposal.ballot, applied=proposal.applied)
         self._node.merge(key, siblings, encode(siblings))
         self._acceptors.learn(key, chosen)
@@ -344,25 +352,25 @@ class Proposers:
         proposal: dynamo_pb2.Proposal,
         answer: Answer,
     ) -> None:
-        """Answer once enough replicas hold what the answer is based on.
+        """Answer once enough replicas have stored the value that the answer is based on.
 
-        Only then do plain reads see it, and does it outlive a disk.
+        Only then is the value visible to plain reads and safe from the loss of a disk.
         """
         del self._rounds[round_.number]
         key = round_.body.key
         chosen = self._learn(key, siblings, proposal)
-        wanted = Need(round_.majority, round_.majority)
+        quorum = Need(round_.majority, round_.majority)
         if isinstance(answer, storage_pb2.CompareAndSetResponse):
-            wanted = need(round_.body, self._node.settings)
+            quorum = need(round_.body, self._node.settings)
         write = ChosenWrite(key, siblings, chosen, answer)
-        self._writes.settle(now, round_.origin, write, wanted, round_.deadline_ns)
+        self._writes.settle(now, round_.origin, write, quorum, round_.deadline_ns)
 
     def _version(
         self, now: Instant, body: storage_pb2.CompareAndSetRequest, held: Siblings
     ) -> Version:
         node = self._node
         actor, counter = node.next_dot(body.key, held.vector)
-        # Each attempt is a write of its own: two proposals must not share a dot.
+        # Each attempt is a separate write: two proposals must not share a dot.
         node.forgotten[body.key] = counter
         # Ballots decide which write is later, and the timestamps must agree with them.
         newest_ns = held.newest_ns()
@@ -403,12 +411,14 @@ def _mismatch(body: storage_pb2.CompareAndSetRequest, held: Siblings) -> Conflic
 
 def _last_of(applied: Iterable[storage_pb2.WriteId], client_id: str) -> int:
     """Return the sequence of the client's last applied write, 0 for none."""
-    return max((each.sequence for each in applied if each.client_id == client_id), default=0)
+    return max(
+        (write_id.sequence for write_id in applied if write_id.client_id == client_id), default=0
+    )
 
 
 def _with_applied(
     applied: Iterable[storage_pb2.WriteId], write_id: storage_pb2.WriteId
 ) -> list[storage_pb2.WriteId]:
-    """Return the table of last writes with one more; it has a limited number of clients."""
-    others = [each for each in applied if each.client_id != write_id.client_id]
+    """Return the clients' last writes updated with ``write_id``, at most ``APPLIED_MAX``."""
+    others = [entry for entry in applied if entry.client_id != write_id.client_id]
     return [*others[-(APPLIED_MAX - 1) :], write_id]

@@ -1,9 +1,9 @@
 """Coordinates operations on a key, or forwards them to a replica that does (Dynamo §4.5, §4.6, §5).
 
-A primary of the key coordinates while one is alive. It stores its own copy first and gives the
-write a dot of its own, so vectors have N entries in a cluster of any size. The paper lets any node
-coordinate a read. Here that would save a hop for one read in five, but a primary has a copy at
-hand. If fallbacks may count and no primary is alive, a fallback coordinates.
+A primary of the key coordinates while one is alive. It stores its own copy first and assigns the
+write its dot, so vectors have N entries in a cluster of any size. The paper lets any node
+coordinate a read. Here that would save a hop for one read in five, but a primary has a local copy.
+If fallbacks may count and no primary is alive, a fallback coordinates.
 """
 
 from dataclasses import replace
@@ -57,7 +57,7 @@ class Coordinator:
         self.writes = writes
 
     def perform(self, now: Instant, origin: Origin, body: Forwardable, deadline_ns: int) -> None:
-        """Begin an operation on a key that this node is a primary of, or may stand in for.
+        """Begin an operation on a key for which this node is a primary or a fallback.
 
         It is answered by ``deadline_ns`` or the timeout of the settings, whichever is sooner.
         """
@@ -71,34 +71,34 @@ class Coordinator:
                 self._proposers.perform(now, origin, body, deadline_ns)
                 return
             assert not isinstance(body, storage_pb2.CompareAndSetRequest), "it is conditional"
-            wanted = need(body, self._node.settings)
-            wanted, targets = localize(self._node, body, wanted, self._targets(body))
-            dead = self._require_alive(targets, wanted)
+            quorum = need(body, self._node.settings)
+            quorum, targets = localize(self._node, body, quorum, self._targets(body))
+            dead = self._require_alive(targets, quorum)
             self.require_room()
             if isinstance(body, storage_pb2.GetRequest):
                 read = PendingRead(
-                    origin, wanted, targets, body.key, now.monotonic_ns, targets.asked
+                    origin, quorum, targets, body.key, now.monotonic_ns, targets.asked
                 )
                 self.reads.begin(now, read, deadline_ns)
             else:
                 if self._proposers is not None:
                     self._proposers.plain_write(body.key)
-                self.writes.begin(now, origin, body, wanted, targets, dead, deadline_ns)
+                self.writes.begin(now, origin, body, quorum, targets, dead, deadline_ns)
         except OperationError as refusal:
             # Nothing was stored or sent yet.
             self._node.fail(origin, refusal)
 
     def require_room(self) -> None:
-        """Raise Overloaded if too many questions are open."""
+        """Raise Overloaded if ``pending_max`` requests are pending."""
         pending, limit = len(self._node.pending), self._node.settings.pending_max
         if pending >= limit:
             raise Overloaded(f"{self._node.name} waits for {pending} answers, at most {limit}")
 
     def reissue(self, now: Instant) -> None:
-        """Continue open operations by the new ring: ask the nodes that own their keys now.
+        """Resend pending operations to the owners of their keys in the new ring.
 
-        Nodes that no longer own the key, this one included, no longer count. Only primaries are
-        asked: hints bring what stand-ins hold.
+        Replies from former owners, this node included, stop counting. Only primaries are asked:
+        data on fallback nodes arrives by hinted handoff.
         """
         node = self._node
         for number, item in node.pending.items():
@@ -109,7 +109,9 @@ class Coordinator:
             if isinstance(item, PendingRead) and not item.enough:
                 item.targets, item.asked = targets, targets.asked
                 item.answers = {
-                    each: found for each, found in item.answers.items() if each in item.asked
+                    replica: answer
+                    for replica, answer in item.answers.items()
+                    if replica in item.asked
                 }
                 for replica in item.missing():
                     if replica != node.name:
@@ -117,7 +119,9 @@ class Coordinator:
                         loads.add(number=number, key=key)
             elif isinstance(item, PendingWrite):
                 item.targets = targets
-                item.acknowledged = [each for each in item.acknowledged if each in targets.asked]
+                item.acknowledged = [
+                    replica for replica in item.acknowledged if replica in targets.asked
+                ]
                 encoded = encode(item.write.siblings)
                 store = store_of(number, item.write, encoded)
                 for replica in targets.asked:
@@ -131,8 +135,8 @@ class Coordinator:
             return targets
         primaries, joint = targets.primaries, targets.joint
 
-        # ANY in a strict cluster: a hint at the coordinator counts, but other nodes do not stand
-        # in.
+        # ANY with strict quorums: a hint at the coordinator counts, but no other node acts as a
+        # fallback.
         sloppy = node.settings.quorum is Quorum.SLOPPY
         targets = choose_targets(
             primaries, node.ring.beyond(body.key) if sloppy else (), node.alive, node.name
@@ -141,12 +145,12 @@ class Coordinator:
         return replace(targets, joint=joint) if joint else targets
 
     def _require_alive(self, targets: Targets, wanted: Need) -> list[NodeId]:
-        """Return which of the targets seem dead.
+        """Return the targets that are suspected to be dead.
 
-        Raises QuorumUnreachable if too many are, before anything is done.
+        Raises QuorumUnreachable, before any side effect, if the others cannot form a quorum.
         """
         node = self._node
-        dead = [each for each in targets.asked if not node.alive(each)]
+        dead = [replica for replica in targets.asked if not node.alive(replica)]
         if not dead and not targets.stand_ins:
             return dead
         alive = wanted.counted(replica for replica in targets.asked if replica not in dead)
@@ -154,16 +158,16 @@ class Coordinator:
             raise QuorumUnreachable(wanted.replicas, len(alive))
         if targets.joint and not wanted.met(alive, targets):
             fewest = min(
-                sum(counts(each, group, targets) for each in alive) for group in targets.joint
+                sum(counts(replica, group, targets) for replica in alive) for group in targets.joint
             )
             raise QuorumUnreachable(wanted.replicas, fewest)
         if not wanted.met(alive, targets):
-            primaries = sum(each not in targets.stand_ins for each in alive)
+            primaries = sum(replica not in targets.stand_ins for replica in alive)
             raise QuorumUnreachable(wanted.primaries, primaries)
         return dead
 
 
-# An operation, the primaries that were asked to speak, and the deadline.
+# An operation, the primaries that were sent a heartbeat for it, and its deadline.
 _Waiting: TypeAlias = tuple[RequestId, Forwardable, list[NodeId], int]
 
 
@@ -178,7 +182,7 @@ class Forwarder:
     def __init__(self, node: Node, coordinator: Coordinator) -> None:
         self._node = node
         self._coordinator = coordinator
-        self._taken: dict[tuple[NodeId, int], Once] = {}  # by sender and the sender's life
+        self._taken: dict[tuple[NodeId, int], Once] = {}  # by sender and its process lifetime
         self._waiting: dict[int, _Waiting] = {}  # for a first message from a primary, by number
 
     def forward(
@@ -191,20 +195,22 @@ class Forwarder:
     ) -> None:
         """Send the operation to the first of its key's ``primaries`` that is alive and not slow.
 
-        That node judges whether enough others are. The operation is refused here only if no primary
-        has been heard of since this node started, and no other node may stand in. In a very large
-        cluster most nodes have not been greeted yet: they are greeted now, and the operation waits
-        for the first answer.
+        That node checks whether a quorum is reachable. The operation is refused here only if no
+        primary has sent a message since this node started, and no fallback may coordinate. In a
+        very large cluster most nodes have not been contacted yet: the primaries are sent a
+        heartbeat now, and the operation waits for the first reply.
         """
         node = self._node
         try:
             needed = need(body, node.settings).replicas
             primaries = eligible(node, body, primaries)
             self._coordinator.require_room()
-            # The message names its receiver's life, so the receiver must have been heard of.
-            alive = [each for each in primaries if self._can_take(each)]
+            # The message names the receiver's process lifetime, which must therefore be known.
+            alive = [replica for replica in primaries if self._can_take(replica)]
             if not alive and may_stand_in(body, node.settings):
-                fallbacks = [each for each in node.ring.beyond(body.key) if self._can_take(each)]
+                fallbacks = [
+                    replica for replica in node.ring.beyond(body.key) if self._can_take(replica)
+                ]
                 alive = fallbacks[: node.settings.n]
                 if node.settings.quorum is Quorum.STRICT or node.name in alive:
                     alive = [node.name]
@@ -234,10 +240,10 @@ class Forwarder:
         node.outbox.question(target, body.ByteSize()).forwards.append(message)
 
     def heard(self, now: Instant, peer: NodeId) -> None:
-        """Forward what waited for a message from ``peer``."""
+        """Forward the operations that were waiting for a first message from ``peer``."""
         for number, (request_id, body, greeted, deadline_ns) in list(self._waiting.items()):
             if self._node.pending.get(number) is None:
-                del self._waiting[number]  # given up
+                del self._waiting[number]  # timed out
             elif peer in greeted:
                 del self._waiting[number]
                 self._node.pending.remove(number)
@@ -253,20 +259,22 @@ class Forwarder:
         needed: int,
         deadline_ns: int,
     ) -> bool:
-        """Greet the primaries if they may just not have been heard of yet; return whether so."""
+        """Send a heartbeat to primaries not contacted yet; return whether there were any."""
         node = self._node
         if len(node.peers) <= GREET_ALL_MAX:
-            return False  # all were greeted at the start, and none has answered
-        new = [each for each in primaries if each not in node.lives and node.alive(each)]
-        if new:
-            for each in new:
-                node.outbox.heartbeat(each)
+            return False  # all were contacted at startup, and none has answered
+        uncontacted = [
+            primary for primary in primaries if primary not in node.lives and node.alive(primary)
+        ]
+        if uncontacted:
+            for primary in uncontacted:
+                node.outbox.heartbeat(primary)
             until_ns = now.monotonic_ns + self._budget_ns(now, body, deadline_ns)
             number = node.pending.add(
                 PendingForward(request_id, needed, ""), until_ns, self._expire
             )
-            self._waiting[number] = request_id, body, new, deadline_ns
-        return bool(new)
+            self._waiting[number] = request_id, body, uncontacted, deadline_ns
+        return bool(uncontacted)
 
     def _budget_ns(self, now: Instant, body: Forwardable, deadline_ns: int) -> int:
         settings = self._node.settings
@@ -275,10 +283,10 @@ class Forwarder:
         return min(timeout_ns, deadline_ns - now.monotonic_ns)
 
     def take(self, now: Instant, sender: NodeId, message: dynamo_pb2.Forward) -> None:
-        """Coordinate an operation for ``sender``, a write at most once.
+        """Coordinate an operation forwarded by ``sender``; a write runs at most once.
 
-        A message to an earlier life of this node is ignored: that life may have coordinated it
-        already, or have answered that nothing was done.
+        A message addressed to this node before its last restart is ignored: the earlier process may
+        have coordinated it already, or have answered that it had no effect.
         """
         if message.life != self._node.life:
             return
@@ -316,7 +324,7 @@ class Forwarder:
             self._node.outbox.reply(pending.request_id, result_of(message))
 
     def _expire(self, now: Instant, item: PendingForward) -> None:
-        """Give up: the coordinator has not answered, but may have done everything."""
+        """Fail an operation whose coordinator has not answered; it may have taken effect."""
         if item.coordinator:
             self._node.fail(item.request_id, QuorumTimeout(0, item.needed))
         else:  # nothing was sent

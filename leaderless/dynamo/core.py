@@ -1,4 +1,4 @@
-"""One Dynamo-style node as a pure state machine: it hands each input to the part concerned."""
+"""One Dynamo-style node as a pure state machine that dispatches inputs to its components."""
 
 from collections import deque
 from collections.abc import Iterable
@@ -55,7 +55,7 @@ from replication.values.versions import decode, versioning
 
 META = "meta"
 REFUSED_HINTS_MAX = 256  # remembered to recognise retransmissions
-PEERS_MAX = 4_096  # cached: the nodes of a large cluster say nearly the same of all others
+PEERS_MAX = 4_096  # cache size: nodes of a large cluster report nearly the same peer statuses
 # A component with timers of its own.
 Part: TypeAlias = Handoff | Rings | Proposers | Tombstones | Leftovers | Retransmitter
 
@@ -107,12 +107,14 @@ class DynamoCore:
         self._leftovers = Leftovers(self._node, self._handoff)
         self._acceptors = Acceptors(self._node.replica.encoded)
         self._acceptors.load(saved)
-        coordinated = Writes(self._node, self._handoff)
+        write_coordinator = Writes(self._node, self._handoff)
         self._proposers = None
         if settings.compare_and_set is CompareAndSet.PAXOS:
             rng = Random(self._rng.getrandbits(64))
-            self._proposers = Proposers(self._node, self._acceptors, coordinated, rng)
-        self._coordinator = Coordinator(self._node, self._handoff, coordinated, self._proposers)
+            self._proposers = Proposers(self._node, self._acceptors, write_coordinator, rng)
+        self._coordinator = Coordinator(
+            self._node, self._handoff, write_coordinator, self._proposers
+        )
         self._forwarder = Forwarder(self._node, self._coordinator)
         self._anti_entropy = None
         if forest is not None:
@@ -131,20 +133,20 @@ class DynamoCore:
         )
         self._parts = [part for part in parts if part is not None]
         self._node.observe(event_pb2.RoleChanged(role=event_pb2.ROLE_REPLICA))
-        # This comes first: the life is on disk before any of its numbers leaves the node.
+        # Persist first: the lifetime must be durable before its request numbers leave the node.
         effects = [Persist([*writes]), *self.wake(now)]
-        self._leftovers.look()  # drops nothing yet: a life begins with all that the last one had
+        self._leftovers.look()  # drops nothing yet: a restarted node begins with all its data
         return effects
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        """Take a message; the answers come with the next ``flush``."""
+        """Handle a peer's message; the replies come with the next ``flush``."""
         assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses our message type"
         self._advance(now)
         same_life = self._node.lives.get(sender) == message.life
         if not same_life:
-            # Lives have no order, since a peer that lost its disk may begin anywhere. If this is a
-            # late message of an earlier life, the next one corrects it. The heartbeat lets a peer
-            # that has just started forward operations to this node.
+            # Process lifetimes are unordered, since a peer that lost its disk may restart with any
+            # number. If this is a late message from an earlier lifetime, the next one corrects it.
+            # The heartbeat lets a peer that has just started forward operations to this node.
             self._node.lives[sender] = message.life
             self._node.outbox.heartbeat(sender)
             self._forwarder.heard(now, sender)
@@ -155,7 +157,7 @@ class DynamoCore:
             self._handoff.check_soon(now.monotonic_ns)
             if same_life and not isinstance(self._node.detector, SwimDetector):
                 self._node.counters["false_suspicions"] += 1
-        # Answers by an older ring still count, requests by one do not.
+        # Replies from an older ring epoch still count; requests from one are ignored.
         node = self._node
         stale = message.epoch < node.outbox.epoch
         kind = message.WhichOneof("kind")
@@ -167,14 +169,14 @@ class DynamoCore:
         elif kind == "anti_entropy" and self._anti_entropy is not None:
             self._anti_entropy.receive(now, sender, message.anti_entropy)
         elif kind == "paxos" and self._proposers is not None:
-            if not stale:  # its proposer must choose acceptors by the present ring
+            if not stale:  # its proposer must choose acceptors from the current ring
                 self._proposers.receive(now, sender, message.paxos)
         elif kind == "gossip" and isinstance(self._node.detector, SwimDetector):
             self._node.detector.receive(now.monotonic_ns, sender, message.gossip)
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        """Take a client's operation; its effects come with the next ``flush``."""
+        """Accept a client's operation; its effects come with the next ``flush``."""
         self._advance(now)
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
@@ -193,7 +195,7 @@ class DynamoCore:
         return []
 
     def wake(self, now: Instant) -> list[Effect]:
-        """Do what is due, and give up what is overdue."""
+        """Run the timers that are due, and expire overdue requests."""
         self._advance(now)
         self._node.pending.wake(now)
         for part in self._parts:
@@ -228,7 +230,7 @@ class DynamoCore:
         return node.outbox.flush(writes)
 
     def status(self) -> control_pb2.NodeStatus:
-        """Return this node's present view of itself and its peers."""
+        """Return this node's current view of itself and its peers."""
         node = self._node
         suspected = frozenset(node.detector.suspected())
         peers = [_peer(peer, peer not in suspected) for peer in self._peers]
@@ -244,7 +246,7 @@ class DynamoCore:
     def contents(self) -> Iterable[control_pb2.KeyContents]:
         """Yield every key this node holds, in order of keys, with its versions but no values.
 
-        Then, again in order of keys, those it keeps for other nodes.
+        The keys that it holds as a fallback node follow, also in order.
         """
         node = self._node
         yield from node.replica.contents(node.ring, self._leftovers.to_hand_over)
@@ -265,22 +267,22 @@ class DynamoCore:
         ]
 
     def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
-        """Return the actor of this node's dots, this life, and what to persist.
+        """Return the actor name for this node's dots, the process lifetime, and what to persist.
 
-        Each life is an actor of its own. So a dot need not be durable before others hear of it: if
-        it is lost together with its write, it is never used again, whatever else the disk lost. The
-        wall clock is part of the name, in case the node gets the same random numbers each time.
+        Each lifetime is a separate actor. So a dot need not be durable before it is sent: if it is
+        lost together with its write, it is never used again, whatever else the disk lost. The wall
+        clock is part of the name, in case the node gets the same random numbers at each start.
         """
         name, kind = self._membership.node, str(self._settings.versions)
         incarnation = self._rng.getrandbits(48) ^ (now.wall_ns % 2**48)
-        held_by = saved.get(META, b"node")
-        if held_by is not None:
-            owner = held_by.decode()
-            held_kind = (saved.get(META, b"versions") or b"").decode()
+        stored_owner = saved.get(META, b"node")
+        if stored_owner is not None:
+            owner = stored_owner.decode()
+            stored_kind = (saved.get(META, b"versions") or b"").decode()
             if owner != name:
                 raise ConfigError([f"the store belongs to {owner}, this node is {name}"])
-            if held_kind != kind:
-                raise ConfigError([f"the store holds versions = {held_kind!r}, not {kind!r}"])
+            if stored_kind != kind:
+                raise ConfigError([f"the store holds versions = {stored_kind!r}, not {kind!r}"])
         life = begin_life(saved, incarnation)
         pairs = {b"node": name.encode(), b"versions": kind.encode()}
         writes = [life.record, *(Put(META, key, value) for key, value in pairs.items())]
@@ -303,7 +305,7 @@ class DynamoCore:
             self._refused_hints.append((sender, store.number))
 
     def _store(self, now: Instant, store: dynamo_pb2.Store) -> bool:
-        """Take a write; return False if there is no room to keep it for another node."""
+        """Apply a write; return False if it is meant for another node and its hint is refused."""
         siblings = decode(store.siblings)
         if not store.hint_for:
             self._node.merge(store.key, siblings, store.siblings)
@@ -313,7 +315,7 @@ class DynamoCore:
         return self._handoff.stand_in(now, store.hint_for, store.key, siblings, store.siblings)
 
     def _repair(self, now: Instant, repair: dynamo_pb2.Store) -> bool | None:
-        """Take a repair; return whether anything was missing, None if the repair is refused."""
+        """Apply a read repair; return whether it changed anything, None if it is refused."""
         siblings = decode(repair.siblings)
         if not repair.hint_for:
             return self._node.merge(repair.key, siblings, repair.siblings)[0]
@@ -345,7 +347,7 @@ class DynamoCore:
                 reads.loaded(now, sender, loaded.number, loaded.siblings)
 
     def _advance(self, now: Instant) -> None:
-        """Let the detector see the time before anything is decided."""
+        """Advance the failure detector to ``now``, before any decision depends on it."""
         late_ns = now.monotonic_ns - self._node.detector.wake_at()
         if late_ns >= 0:
             self._node.late_ns = late_ns
@@ -355,13 +357,13 @@ class DynamoCore:
     def _take_batch(
         self, now: Instant, sender: NodeId, batch: dynamo_pb2.Batch, stale: bool
     ) -> None:
-        """Do what ``sender`` asks of this node as a replica, unless it is ``stale``.
+        """Serve the replica requests in ``batch``, unless its ring epoch is ``stale``.
 
-        Take its answers, and the operations that it forwards, in any case.
+        Replies and forwarded operations are handled in any case.
         """
         reads = self._coordinator.reads
-        # The parts have no order. Writes come first here, so that a read in the same message sees
-        # them. Most batches have one part, and each loop over an empty one would cost time.
+        # The fields are independent. Writes come first here, so that a read in the same message
+        # sees them. Most batches set one field, and looping over the empty ones would cost time.
         for part, items in batch.ListFields():
             match part.name:
                 case "stores" | "loads" | "repairs" | "purges" if stale:
@@ -394,24 +396,24 @@ class DynamoCore:
                     for forwarded in items:
                         self._forwarder.relay(now, sender, forwarded)
                 case "purges":
-                    for question in items:
-                        self._tombstones.asked(now, sender, question)
+                    for request in items:
+                        self._tombstones.asked(now, sender, request)
                 case "purged":
                     for answer in items:
                         self._tombstones.answered(now, sender, answer)
 
     def _load(self, sender: NodeId, load: dynamo_pb2.Load) -> None:
-        held = self._node.encoded(load.key)
+        encoded = self._node.encoded(load.key)
         if load.digest:
             answers = self._node.outbox.batch(sender).loaded
-            answers.add(number=load.number, digest=digest_of(held))
+            answers.add(number=load.number, digest=digest_of(encoded))
         else:
-            answers = self._node.outbox.batch(sender, len(held)).loaded
-            answers.add(number=load.number, siblings=held)
+            answers = self._node.outbox.batch(sender, len(encoded)).loaded
+            answers.add(number=load.number, siblings=encoded)
 
 
 @lru_cache(maxsize=PEERS_MAX)
 def _peer(peer: NodeId, alive: bool) -> bytes:
-    """Return a ``NodeStatus`` with one peer. Joined, several are one with all of their peers."""
-    seen = control_pb2.PeerStatus(node=peer, alive=alive)
-    return control_pb2.NodeStatus(peers=[seen]).SerializeToString()
+    """Return a serialized ``NodeStatus`` with one peer; concatenating them merges the peers."""
+    status = control_pb2.PeerStatus(node=peer, alive=alive)
+    return control_pb2.NodeStatus(peers=[status]).SerializeToString()

@@ -1,6 +1,6 @@
-"""The failure detectors: which peers seem to be alive. All times are monotonic nanoseconds.
+"""Failure detectors: fixed timeout, phi accrual and SWIM. Times are monotonic nanoseconds.
 
-The verdict is this node's own (Dynamo §4.8.3: a local notion of failure is enough).
+Each node decides for itself (Dynamo §4.8.3: a local notion of failure is enough).
 """
 
 from collections import deque
@@ -21,9 +21,9 @@ class SilenceDetector:
     """Suspects a peer that has been silent for ``suspect_after_ns``, until it is heard again.
 
     Every node sends every other at least one message per heartbeat interval. A node that was itself
-    stopped or starved has heard nobody, and must not conclude that the others are dead. So only
-    time in which it ran counts as silence (after Lifeguard's local health, Dadgar et al. 2018
-    §IV-A; Cassandra ignores the verdicts that follow a local pause).
+    paused or starved of CPU has received nothing, and must not conclude that the others are dead.
+    So only time in which it ran counts as silence (after Lifeguard's local health, Dadgar et al.
+    2018 §IV-A; Cassandra ignores the verdicts that follow a local pause).
     """
 
     def __init__(
@@ -43,7 +43,7 @@ class SilenceDetector:
         return peer not in self._suspected
 
     def set_peers(self, peers: Iterable[NodeId], now_ns: int) -> None:
-        """Watch these peers from now on; new ones count as just heard."""
+        """Monitor these peers from now on; new ones count as just heard."""
         self._heard_ns = {peer: self._heard_ns.get(peer, now_ns) for peer in peers}
         self._suspected = {peer: None for peer in self._suspected if peer in self._heard_ns}
 
@@ -52,9 +52,9 @@ class SilenceDetector:
         return list(self._suspected)
 
     def heard(self, peer: NodeId, now_ns: int) -> bool:
-        """Note a message of ``peer``; return whether it was not believed to be alive until now.
+        """Record a message from ``peer``; return whether it was suspected until now.
 
-        One that is not watched is nobody to be believed dead.
+        A peer that is not monitored is never suspected.
         """
         if peer not in self._heard_ns:
             return False
@@ -70,13 +70,13 @@ class SilenceDetector:
         return self._suspect_after_ns
 
     def check(self, now_ns: int) -> list[tuple[NodeId, int]]:
-        """Return the peers that are suspected from now on, each with its silence."""
+        """Return the newly suspected peers, each with the duration of its silence."""
         # A running node is called at least once per heartbeat, since it wakes to send its own.
-        deaf_ns = now_ns - self._called_ns - self._heartbeat_ns
+        paused_ns = now_ns - self._called_ns - self._heartbeat_ns
         self._called_ns = now_ns
-        if deaf_ns > 0:
-            self._heard_ns = {peer: at_ns + deaf_ns for peer, at_ns in self._heard_ns.items()}
-            self._check_ns += deaf_ns
+        if paused_ns > 0:
+            self._heard_ns = {peer: at_ns + paused_ns for peer, at_ns in self._heard_ns.items()}
+            self._check_ns += paused_ns
         if now_ns < self._check_ns:
             return []
         suspected = []
@@ -109,7 +109,7 @@ class SilenceDetector:
 
 
 SAMPLES_MAX: Final = 1000
-GAPS_ACCEPTED_MAX: Final = 10  # after a gap of more heartbeats the peer was away, not slow
+GAPS_ACCEPTED_MAX: Final = 10  # in heartbeats; after a longer gap the peer was down, not slow
 
 
 class _Gaps:
@@ -138,15 +138,15 @@ class PhiDetector(SilenceDetector):
     be exponentially distributed, so phi = (t / mean gap) / ln 10: with a threshold of 8 a peer is
     suspected after 18.4 mean gaps.
 
-    Under load many messages come between two heartbeats. A gap counts only if it is at least half a
-    heartbeat, or load would make the detector impatient.
+    Under load many messages arrive between two heartbeats. A gap counts only if it is at least half
+    a heartbeat interval; otherwise load would shorten the timeout.
     """
 
     def __init__(
         self, peers: Iterable[NodeId], heartbeat_ns: int, threshold: float, now_ns: int
     ) -> None:
         self._threshold = threshold
-        self._first_ns = 2 * heartbeat_ns  # a patient first guess, as in Cassandra
+        self._first_ns = 2 * heartbeat_ns  # a conservative first estimate, as in Cassandra
         peers = list(peers)
         self._gaps = {peer: _Gaps(self._first_ns) for peer in peers}
         self._sampled_ns = dict.fromkeys(peers, now_ns)
@@ -166,7 +166,7 @@ class PhiDetector(SilenceDetector):
         self._sampled_ns = {peer: self._sampled_ns.get(peer, now_ns) for peer in peers}
 
     def heard(self, peer: NodeId, now_ns: int) -> bool:
-        gap_ns = now_ns - self._sampled_ns.get(peer, now_ns)  # 0 if it is not watched
+        gap_ns = now_ns - self._sampled_ns.get(peer, now_ns)  # 0 if it is not monitored
         if gap_ns >= self._heartbeat_ns // 2:
             self._sampled_ns[peer] = now_ns
             if gap_ns <= GAPS_ACCEPTED_MAX * self._heartbeat_ns:
@@ -185,10 +185,10 @@ class PhiDetector(SilenceDetector):
 
 
 class SwimDetector(Swim):
-    """SWIM, with the methods of ``SilenceDetector``.
+    """SWIM behind the interface of ``SilenceDetector``.
 
-    A peer is dead if it has not refuted a suspicion in time; until then it counts as alive. An
-    ordinary message is no sign of life, only gossip is: the peer itself has to refute a suspicion.
+    A peer is dead if it has not refuted a suspicion in time; until then it counts as alive. Only
+    gossip can clear a suspicion, not an ordinary message: the peer itself has to refute it.
     """
 
     def __init__(self, node: Node, rng: Random, now_ns: int) -> None:
@@ -220,12 +220,12 @@ class SwimDetector(Swim):
         return True
 
     def receive(self, now_ns: int, sender: NodeId, gossip: dynamo_pb2.Gossip) -> None:
-        """Take a message of another node."""
+        """Handle a gossip message from another node."""
         super().receive(now_ns, sender, gossip)
         self._let_out()
 
     def check(self, now_ns: int) -> list[tuple[NodeId, int]]:
-        """Return the peers that were found dead, by this node or by others."""
+        """Return the peers declared dead since the last call, by this node or by others."""
         if now_ns >= self.wake_at():
             self.tick(now_ns)
             self._let_out()
@@ -237,10 +237,10 @@ class SwimDetector(Swim):
         return False
 
     def _let_out(self) -> None:
-        told: dynamo_pb2.Gossip | None = None
+        previous: dynamo_pb2.Gossip | None = None
         for peer, gossip in self.sends:
-            if gossip is not told:  # a greeting goes to several, and is large
-                told, message = gossip, dynamo_pb2.DynamoMessage(gossip=gossip)
+            if gossip is not previous:  # the large join message is wrapped once for all its peers
+                previous, message = gossip, dynamo_pb2.DynamoMessage(gossip=gossip)
             self._node.outbox.send(peer, message)
         self.sends = []
         for transition in self.transitions:

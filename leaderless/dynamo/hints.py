@@ -1,9 +1,9 @@
-"""Hinted handoff: writes that a primary has missed wait elsewhere until it is back (Dynamo §4.6).
+"""Hinted handoff: other nodes keep the writes that a primary has missed (Dynamo §4.6).
 
-A hint names a target and a key. It has no version: the target gets what this node holds of the key
-by then, and merging makes that harmless however late it comes. A coordinator that is a primary
-keeps hints for primaries that did not acknowledge. A stand-in also keeps the versions, in a
-separate replica, until the last hint that needs them is delivered.
+A hint names a target and a key, but no version: the target gets the versions that this node holds
+at delivery time, and merging makes a late delivery harmless. A coordinator that is a primary keeps
+hints for primaries that did not acknowledge. A fallback node (``stand_in`` in the code) also keeps
+the versions, in a separate store, until the last hint that needs them is delivered.
 
 A target that seems alive gets its hints one page at a time. The next page is sent when the last is
 acknowledged, the rate allows it, and clients do not keep this node busy.
@@ -24,17 +24,17 @@ from replication.values.versions import Siblings
 
 SPACE: Final = "hints"
 PAGE_BYTES: Final = 64 * 1024
-PAGE_NS: Final = 50_000_000  # a page's time at the given rate, since clients' messages wait for it
+PAGE_NS: Final = 50_000_000  # limits a page to this long at the set rate: client traffic waits
 PAGE_HINTS: Final = 128
 CHECK_NS: Final = 200_000_000
 
 
 @dataclass(slots=True)
 class Hint:
-    """One key of which a target has missed writes."""
+    """A key for which a target has missed writes."""
 
     stored_wall_ns: int  # when the first was missed
-    missed: int = 0  # number of the last missed write, 0 for one of an earlier life
+    missed: int = 0  # number of the last missed write, 0 if it was before a restart
 
 
 @dataclass(slots=True)
@@ -49,7 +49,7 @@ class Target:
 
 
 class Handoff:
-    """All hints at this node."""
+    """Stores and replays the hints of this node."""
 
     def __init__(self, node: Node, members: int) -> None:
         self._node = node
@@ -62,16 +62,16 @@ class Handoff:
         self._flush_ns = 0
 
     def keeps(self, key: str) -> bool:
-        """Return whether a hint for ``key`` waits here."""
+        """Return whether this node stores a hint for ``key``."""
         return key in self._of_key
 
     def load(self, saved: Saved) -> None:
         """Restore the saved hints. The versions are in the node's replicas."""
-        found = []
+        records = []
         for name, value in saved.scan(SPACE):
             target, _, key = name.decode().partition("\0")
-            found.append((dynamo_pb2.Hint.FromString(value).stored_wall_ns, target, key))
-        for stored_wall_ns, target, key in sorted(found):
+            records.append((dynamo_pb2.Hint.FromString(value).stored_wall_ns, target, key))
+        for stored_wall_ns, target, key in sorted(records):
             self._targets[target].hints[key] = Hint(stored_wall_ns)
             self._of_key[key] += 1
 
@@ -93,28 +93,28 @@ class Handoff:
 
     def remember(self, now: Instant, target: NodeId, key: str) -> None:
         """Keep a hint for a primary that has not acknowledged a write."""
-        for each in self._heirs(target, key):
-            refusal = self.refusal(now, each, key)
+        for recipient in self._heirs(target, key):
+            refusal = self.refusal(now, recipient, key)
             if refusal is not None:
-                self._refuse(each, key, refusal)
+                self._refuse(recipient, key, refusal)
             else:
-                self._add(now, each, key, stand_in=False)
+                self._add(now, recipient, key, stand_in=False)
 
     def stand_in(
         self, now: Instant, target: NodeId, key: str, incoming: Siblings, encoded: bytes
     ) -> bool:
-        """Keep versions in the place of ``target``; return False if that is refused."""
-        node, heirs = self._node, self._heirs(target, key)
-        for each in heirs:
-            refusal = self.refusal(now, each, key)
+        """Store versions as a fallback for ``target``; return False if the hint is refused."""
+        node, recipients = self._node, self._heirs(target, key)
+        for recipient in recipients:
+            refusal = self.refusal(now, recipient, key)
             if refusal is not None:
-                self._refuse(each, key, refusal)
+                self._refuse(recipient, key, refusal)
                 return False
-        # If the ring has changed under way, this node may be a primary itself by now.
-        stand_in = target in heirs or node.name not in node.ring.owners(key)
+        # If the ring changed while the write was in flight, this node may be a primary by now.
+        stand_in = target in recipients or node.name not in node.ring.owners(key)
         node.merge(key, incoming, encoded, node.stand_ins if stand_in else None)
-        for each in heirs:
-            self._add(now, each, key, stand_in=stand_in)
+        for recipient in recipients:
+            self._add(now, recipient, key, stand_in=stand_in)
         return True
 
     def _add(self, now: Instant, target: NodeId, key: str, *, stand_in: bool) -> None:
@@ -146,7 +146,7 @@ class Handoff:
         return bool(self._changes)
 
     def writes(self) -> Iterator[Write]:
-        """Yield what must be written with the next persist, once."""
+        """Yield the pending disk writes, and clear them."""
         for target, key in self._changes:
             name = f"{target}\0{key}".encode()
             hint = self._targets[target].hints.get(key)
@@ -162,9 +162,9 @@ class Handoff:
     def redirect(self, now: Instant) -> None:
         """Redirect hints for nodes that no longer own the key to its new owners.
 
-        A stand-in may have the only copy of a write that was acknowledged for a dead node. So may
-        the coordinator of a write: if it no longer owns the key, it leaves hints for the new owners
-        now.
+        A fallback node may have the only copy of a write that was acknowledged for a dead node. So
+        may the coordinator of a write: if it has lost ownership of the key, it stores hints for the
+        new owners now.
         """
         node = self._node
         for key in list(node.stand_ins.keys()):
@@ -185,19 +185,19 @@ class Handoff:
                         self.bring(now, owner, key)
 
     def bring(self, now: Instant, target: NodeId, key: str) -> None:
-        """Keep a hint whatever the settings say, since this node will drop its copy."""
+        """Store a hint regardless of the settings, since this node will drop its copy."""
         self._add(now, target, key, stand_in=key in self._node.stand_ins)
 
     def _heirs(self, target: NodeId, key: str) -> list[NodeId]:
-        """Return who needs what ``target`` has missed: all other owners if it is none any more.
+        """Return the recipients of a hint: ``target`` if it owns ``key``, else all other owners.
 
-        A write that began under an earlier ring may name such a node.
+        A write that began under an earlier ring may name a former owner.
         """
         others = self._others(key)
         return [target] if target in others else others
 
     def _others(self, key: str) -> list[NodeId]:
-        return [each for each in self._node.ring.owners(key) if each != self._node.name]
+        return [owner for owner in self._node.ring.owners(key) if owner != self._node.name]
 
     # Replaying.
 
@@ -227,10 +227,10 @@ class Handoff:
         if not node.may_work_in_the_background():
             node.counters["hint_replays_deferred"] += 1
             return
-        size, share, most = 0, 0, PAGE_BYTES
+        size, bytes_per_s, page_bytes_max = 0, 0, PAGE_BYTES
         if node.settings.hint_bytes_per_s:
-            share = max(1, node.settings.hint_bytes_per_s // self._sources)
-            most = min(PAGE_BYTES, share * PAGE_NS // SECOND_NS)
+            bytes_per_s = max(1, node.settings.hint_bytes_per_s // self._sources)
+            page_bytes_max = min(PAGE_BYTES, bytes_per_s * PAGE_NS // SECOND_NS)
         deadline_ns = now.monotonic_ns + node.settings.write_timeout_ns
         for key, hint in target.hints.items():
             siblings = node.encoded(key)
@@ -241,19 +241,19 @@ class Handoff:
             )
             size += len(siblings)
             target.in_flight += 1
-            if size >= most or target.in_flight >= PAGE_HINTS:
+            if size >= page_bytes_max or target.in_flight >= PAGE_HINTS:
                 break
-        if share:
-            target.next_ns = now.monotonic_ns + size * SECOND_NS // share
+        if bytes_per_s:
+            target.next_ns = now.monotonic_ns + size * SECOND_NS // bytes_per_s
 
     def confirmed(self, now: Instant, sender: NodeId, number: int, hint: PendingHint) -> None:
-        """Take the acknowledgement of a hint: the target has stored what it was sent."""
+        """Handle the acknowledgement of a hint: the target has stored the versions."""
         if hint.target != sender:
             return
         self._node.pending.remove(number)
         target = self._targets[sender]
-        held = target.hints.get(hint.key)
-        if held is not None and held.missed == hint.missed:
+        stored = target.hints.get(hint.key)
+        if stored is not None and stored.missed == hint.missed:
             self._forget(sender, hint.key)
         target.page_hints += 1
         target.page_bytes += hint.bytes
@@ -300,5 +300,5 @@ class Handoff:
             self._node.released[key] = None
 
     def check_soon(self, at_ns: int) -> None:
-        """Look at that time whether hints can be sent."""
+        """Schedule the next check for deliverable hints no later than ``at_ns``."""
         self._check_ns = min(self._check_ns, at_ns)

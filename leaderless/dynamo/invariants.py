@@ -1,18 +1,18 @@
-"""What a Dynamo-style cluster never does, checked at every step of a simulation.
+"""Safety invariants of a Dynamo-style cluster, checked at every step of a simulation.
 
-- A dot names one write for ever.
-- What a replica has seen of a key only grows, also across crashes: it never forgets a dot that it
-  has let others know.
+- A dot always identifies the same write.
+- A replica's version vector of a key only grows, also across crashes: it never forgets a dot that
+  it has exposed to other nodes.
 - With siblings (``dvv``) a version is dropped only for a write that had read it, never for a
-  concurrent one. An update of a counter or a set also replaces what it repeats.
+  concurrent one. An update of a counter or a set also replaces the versions that it subsumes.
 - The context that a writer gets back includes what it had read: contexts only grow.
 - There is one ring of each epoch.
-- An acknowledged write is durable at every replica that the answer names, unless a stand-in has
-  handed it over since, or it was a delete that has been purged.
+- An acknowledged write is durable at every replica that the response names, unless a fallback node
+  has handed it off since, or it was a delete that has been purged.
 
-So a version that W replicas have acknowledged is never lost from all of them. A wiped disk may
-forget everything from before. Only keys that a step wrote are checked. A replica's knowledge counts
-as promised once it is *released*: durable, and known to others.
+So a version that W replicas have acknowledged is never lost from all of them. A node whose disk is
+wiped may lose all earlier state. Only keys that a step wrote are checked. A replica must retain its
+state once that is *released*: durable, and visible to other nodes.
 
 A violation raises AssertionError with the key, the dot and the nodes.
 """
@@ -42,7 +42,7 @@ from replication.values.versions import (
 
 WriteName = tuple[str, int]  # client and sequence
 Dot = tuple[str, int]
-Place = tuple[str, str]  # space and key: held as a primary, or for one
+Place = tuple[str, str]  # storage space (primary or fallback) and key
 Changes = list[tuple[Place, Siblings]]
 
 
@@ -55,7 +55,7 @@ class DynamoInvariants:
         self._writes: dict[tuple[str, Dot], WriteName] = {}  # by key and dot
         self._contexts: dict[WriteName, VersionVector] = {}  # of submitted writes
         self._conditional: dict[WriteName, list[Dot]] = {}  # submitted compare-and-sets
-        self._superseded: dict[str, VersionVector] = {}  # by key: what any writer had read
+        self._superseded: dict[str, VersionVector] = {}  # by key: the join of all write contexts
         self._held: dict[NodeId, dict[Place, Siblings]] = {node: {} for node in nodes}
         self._durable: dict[NodeId, dict[Place, Siblings]] = {node: {} for node in nodes}
         # Writes that are not released yet; after a crash they may or may not be on disk.
@@ -71,16 +71,16 @@ class DynamoInvariants:
         """Check that a restarted node still has everything that was released."""
         for place, siblings in self._durable[node].items():
             written = (
-                each for changes in self._written[node] for at, each in changes if at == place
+                state for changes in self._written[node] for at, state in changes if at == place
             )
-            if self._purges and any(each.is_deleted() for each in (siblings, *written)):
-                continue  # Its grace period may have ended while the node was away.
+            if self._purges and any(state.is_deleted() for state in (siblings, *written)):
+                continue  # Its grace period may have ended while the node was down.
             self._grows(node, place[1], siblings, _siblings(core, place), "forgot in a restart")
         self._written[node].clear()
         self._held[node] = dict(self._durable[node])
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
-        """Note what a writer had read: its write may drop only that."""
+        """Record the context of a write, which may supersede only the versions in it."""
         if isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
             try:
                 context = decode_context(body.key, body.context)
@@ -93,7 +93,7 @@ class DynamoInvariants:
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Changes | None:
         """Check every key that the step wrote; return them for ``released``."""
         changes: Changes = []
-        held = self._held[node]
+        current = self._held[node]
         for effect in effects:
             if type(effect) is not Persist:
                 continue
@@ -104,7 +104,7 @@ class DynamoInvariants:
                     continue
                 key = (write.key if isinstance(write, Put) else write.start).decode()
                 place = (write.space, key)
-                before = held.get(place, EMPTY)
+                before = current.get(place, EMPTY)
                 after = _siblings(core, place) if isinstance(write, Put) else EMPTY
                 if after is EMPTY and isinstance(write, Put):
                     # Dropped later in the same step; that is written with the next one.
@@ -113,7 +113,7 @@ class DynamoInvariants:
                     continue
                 if isinstance(write, Put):
                     self._changed(node, key, before, after)
-                held[place] = after
+                current[place] = after
                 changes.append((place, after))
         if not changes:
             return None
@@ -121,7 +121,7 @@ class DynamoInvariants:
         return changes
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
-        """Note what others may rely on from now on."""
+        """Record a step's writes as durable and visible to other nodes."""
         assert token is self._written[node].popleft(), "steps are released in their order"
         assert isinstance(token, list), "the token is what stepped returned"
         durable = self._durable[node]
@@ -145,7 +145,7 @@ class DynamoInvariants:
             # Each attempt to propose it has a dot, and one of them was chosen.
             dots = self._conditional[body.write_id.client_id, body.write_id.sequence]
             if not dots and not self._keeps_siblings:
-                return  # a plain write with a greater timestamp had won before anybody stored it
+                return  # a plain write with a greater timestamp won before any node stored it
         elif isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse):
             dots = [(result.dot.actor, result.dot.counter)]
             assert isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest), "a write"
@@ -156,9 +156,9 @@ class DynamoInvariants:
             if replica.node in self._wiped:
                 continue
             space = STAND_IN_SPACE if replica.fallback else SPACE
-            held = self._durable[replica.node].get((space, body.key), EMPTY).vector
-            held = held.join(self._dropped.get((replica.node, body.key), NOTHING))
-            assert any(held.covers(*dot) for dot in dots), (
+            vector = self._durable[replica.node].get((space, body.key), EMPTY).vector
+            vector = vector.join(self._dropped.get((replica.node, body.key), NOTHING))
+            assert any(vector.covers(*dot) for dot in dots), (
                 f"An acknowledged write is durable: {node} says that {replica.node} holds "
                 f"{_write(body.write_id)} of {body.key}, and its disk does not"
             )
@@ -187,7 +187,7 @@ class DynamoInvariants:
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
-        """Forget what a node had promised if its disk was wiped."""
+        """Discard the expected durable state of a node whose disk was wiped."""
         if wiped:
             self._durable[node] = {}
             self._wiped.add(node)
@@ -223,7 +223,7 @@ class DynamoInvariants:
             if after.versions[dot].update:
                 context = _replaced(after.versions[dot], before, after, context)
             if name in self._conditional:
-                # Its proposer has read for it, and the proposal has that context.
+                # Its proposer read the key on its behalf, and the proposal has that context.
                 context = after.vector
             self._superseded[key] = self._superseded.get(key, NOTHING).join(context)
         else:
@@ -242,7 +242,7 @@ class DynamoInvariants:
 def _replaced(
     version: Version, before: Siblings, after: Siblings, context: VersionVector
 ) -> VersionVector:
-    """Return what an update may drop: what it repeats, or what its writer had read."""
+    """Return the dots that an update may drop: those it subsumes, or those its writer had read."""
     vector = context if version.update == counters_and_sets.REMOVE else NOTHING
     for dot, other in sorted(before.versions.items()):
         if dot not in after.versions and counters_and_sets.replaces(version, other, b"", context):

@@ -1,13 +1,14 @@
-"""Copies of keys that a node no longer owns: they go once every owner has them.
+"""Cleanup after a ring change: drops keys that a node no longer owns once every owner has them.
 
-The new owners have merged what enough old ones held, and so every write that W of them had. A write
-that fewer had, because a client asked for less or a disk was lost, may be only here. So the owners
-are asked what they hold. An owner that lacks something, or does not answer, gets a hint, and the
-copy stays until that is delivered; then all are asked again. Nothing is recorded: the copies and
-the ring say what is left to do, also after a restart and further changes.
+The new owners have merged the data of enough old owners to have every write that W of them had. A
+write on fewer replicas, because a client asked for a lower W or a disk was lost, may exist only
+here. So this node reads the key from the owners. An owner that lacks a version, or does not answer,
+gets a hint, and the copy stays until that is delivered; then all owners are read again. No progress
+is persisted: the remaining work follows from the stored keys and the ring, also after a restart and
+further changes.
 
-Where deletes are purged, such a copy looks the same as one that was deleted long ago, and might
-bring the key back. So there it goes at once, unless it has hints.
+If tombstones are purged, a leftover copy cannot be distinguished from one of a key that was deleted
+long ago, and might resurrect the key. So it is then dropped at once, unless it has hints.
 """
 
 from typing import Final
@@ -25,7 +26,7 @@ ASKED_MAX: Final = 256  # keys at a time
 
 
 class Leftovers:
-    """The copies that should leave this node."""
+    """Hands off and drops the leftover copies of this node."""
 
     def __init__(self, node: Node, handoff: Handoff) -> None:
         self._node = node
@@ -36,23 +37,23 @@ class Leftovers:
         self._asked = 0
 
     def look(self) -> None:
-        """Find them: the node has just started, or the ring has changed."""
-        node, held = self._node, self._node.replica.keys()
-        node.released |= {key: None for key in held if node.name not in node.ring.owners(key)}
+        """Queue the leftover copies for checking, after a start or a ring change."""
+        node, keys = self._node, self._node.replica.keys()
+        node.released |= {key: None for key in keys if node.name not in node.ring.owners(key)}
         node.released |= dict.fromkeys(node.stand_ins.keys())
 
     def ring_changed(self) -> None:
-        """Find them. Where deletes are purged, drop all without hints at once."""
+        """Queue the leftover copies; if tombstones are purged, drop those without hints at once."""
         node = self._node
         if self._purged and not self._kept:
             for key in list(node.replica.keys()):
-                held = node.name in node.ring.preference(key) or self._handoff.keeps(key)
-                if not held and node.replica.is_written(key):
+                needed = node.name in node.ring.preference(key) or self._handoff.keeps(key)
+                if not needed and node.replica.is_written(key):
                     node.forget(key, node.replica)
         self.look()
 
     def to_hand_over(self, key: str) -> bool:
-        """Tell whether owners may lack what this node holds of ``key`` and owns no more."""
+        """Return whether ``key`` is a leftover copy that its owners may still lack."""
         if self._node.name in self._node.ring.owners(key):
             return False
         return self._handoff.keeps(key) or not (self._kept or self._purged)
@@ -62,12 +63,12 @@ class Leftovers:
         return 0 if self._node.released and self._asked < ASKED_MAX else None
 
     def wake(self, now: Instant) -> None:
-        """Drop copies that may go, or ask the owners about them."""
+        """Drop the queued copies, or compare them with the owners' first."""
         node, unwritten = self._node, []
         while node.released and self._asked < ASKED_MAX:
             key, _ = node.released.popitem()
             if key in node.stand_ins and not self._handoff.keeps(key):
-                # It was delivered, and only buffered hints kept it, which a crash has taken.
+                # It was delivered, and only buffered hints kept it, which a crash has lost.
                 node.forget(key, node.stand_ins)
             if not self._may_go(key):
                 continue
@@ -96,13 +97,13 @@ class Leftovers:
     def loaded(
         self, now: Instant, owner: NodeId, loaded: dynamo_pb2.Loaded, item: PendingLeftover
     ) -> None:
-        """Take an owner's answer. Equal digests settle it; otherwise its versions are compared."""
+        """Handle an owner's reply: compare digests, and the full versions if those differ."""
         node = self._node
         if loaded.digest and loaded.digest != digest_of(item.encoded):
             node.outbox.question(owner, len(item.key)).loads.add(number=loaded.number, key=item.key)
             return
-        held = decode(loaded.siblings)
-        if loaded.digest or node.versioning.merge(held, decode(item.encoded)) is held:
+        theirs = decode(loaded.siblings)
+        if loaded.digest or node.versioning.merge(theirs, decode(item.encoded)) is theirs:
             item.lacking.discard(owner)
         item.silent.discard(owner)
         if not item.silent:
@@ -114,7 +115,7 @@ class Leftovers:
         node, key = self._node, item.key
         self._asked -= 1
         if not self._may_go(key) or node.ring.owners(key) != item.owners:
-            return  # it stays, or a new ring has begun this anew
+            return  # the copy stays, or a new ring has restarted the check
         for owner in item.owners:
             if owner in item.lacking:
                 self._handoff.bring(now, owner, key)

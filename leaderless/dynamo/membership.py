@@ -1,4 +1,4 @@
-"""Which nodes are members: the rings, one per epoch, and the data that moves between them."""
+"""Cluster membership: one ring per epoch, and the transfer of partitions when it changes."""
 
 from collections import Counter
 from collections.abc import Callable, Iterable
@@ -18,32 +18,32 @@ from replication.values.versions import decode
 
 CHUNK_BYTES: Final = 64 * 1024
 REPEAT_NS: Final = 500_000_000
-UNANSWERED_MAX: Final = 3  # to an owner whose answer is not needed
+UNANSWERED_MAX: Final = 3  # unanswered requests to an owner before it is skipped, if not needed
 SECOND_NS: Final = 1_000_000_000
 
 
 @dataclass(slots=True)
 class _Source:
-    """What one old owner still has to send of one partition."""
+    """Progress of fetching one partition from one old owner."""
 
     node: NodeId
     partition: int
-    number: int  # of the question for the keys after ``after``, also when repeated
+    number: int  # of the request for the keys after ``after``; retries keep it
     after: str = ""
     done: bool = False
-    repeat_ns: int = 0  # when to ask again, once it was asked
+    repeat_ns: int = 0  # when to resend the request, once it was sent
 
 
 class Transfers:
     """The partitions that this node fetches for one epoch, and those it sends to others.
 
-    The writes acknowledged under the ring before are at W of its N owners. So a new owner merges
-    what N-W+1 of them hold, or as many as rule out any other quorum. Then it has every such write,
-    and as many old owners follow the new ring and refuse requests by the old one. New writes go to
-    both meanwhile (``Need.met``).
+    Writes acknowledged under the previous ring are on W of its N owners. So a new owner merges the
+    data of N-W+1 of them, or of as many as intersect every other quorum. Then it has every such
+    write, and that many old owners have adopted the new ring and refuse requests from the old
+    epoch. Meanwhile new writes go to both old and new owners (``Need.met``).
 
-    Questions can be repeated and answers merged twice, so an interrupted transfer continues where
-    it was. Each old owner is asked separately: a dead one does not delay the others.
+    Requests and merges are idempotent, so an interrupted transfer resumes where it stopped. Each
+    old owner is asked separately: a dead one does not delay the others.
     """
 
     def __init__(
@@ -60,9 +60,9 @@ class Transfers:
         self._sources: list[_Source] = []
         self._required = 0
         self._replaced: set[NodeId] = set()
-        self._asked: dict[NodeId, _Source] = {}  # not answered yet, one of each old owner
-        self._silence: Counter[NodeId] = Counter()  # questions since the last answer
-        self._free_ns = 0  # when the throttle allows the next question
+        self._asked: dict[NodeId, _Source] = {}  # requests in flight, one per old owner
+        self._silence: Counter[NodeId] = Counter()  # requests since the last reply
+        self._free_ns = 0  # when the throttle allows the next request
         self.due_ns: int | None = None
         self._keys = self._bytes = 0
         self._held: tuple[int, dict[int, list[str]]] = (-1, {})  # epoch, keys by partition
@@ -76,7 +76,8 @@ class Transfers:
     ) -> None:
         """Fetch these partitions, each from at least ``required`` of its old owners.
 
-        A ``replaced`` node that seems dead is dead for good, and then all others are enough.
+        A ``replaced`` node that seems dead is assumed to be gone permanently, and then all the
+        other old owners suffice.
         """
         self._sources = [
             _Source(owner, partition, next(self._node.numbers))
@@ -95,62 +96,62 @@ class Transfers:
         self._sources, self._asked, self.due_ns = [], {}, None
 
     def wake(self, now: Instant) -> None:
-        """Ask for the next pieces, and again for those that have not come."""
+        """Request the next chunks, and retry those that have not arrived."""
         now_ns = now.monotonic_ns
         if self.due_ns is None or now_ns < self.due_ns:
             return
         self._asked = {
-            owner: each for owner, each in self._asked.items() if now_ns < each.repeat_ns
+            owner: source for owner, source in self._asked.items() if now_ns < source.repeat_ns
         }
-        wanted = self._wanted()
-        if not wanted:
-            partitions = len({each.partition for each in self._sources})
+        next_sources = self._wanted()
+        if not next_sources:
+            partitions = len({source.partition for source in self._sources})
             self.stop()
             self._finished(now, partitions, self._keys, self._bytes)
             return
-        idle = [owner for owner in wanted if owner not in self._asked]
+        idle = [owner for owner in next_sources if owner not in self._asked]
         if now_ns >= self._free_ns:
             for owner in idle:
-                source = self._asked[owner] = wanted[owner]
+                source = self._asked[owner] = next_sources[owner]
                 source.repeat_ns = now_ns + REPEAT_NS
                 self._silence[owner] += 1
                 pull = dynamo_pb2.Pull(
                     partition=source.partition, after=source.after, number=source.number
                 )
                 self._ask(owner, pull)
-        times = [each.repeat_ns for each in self._asked.values()]
+        times = [source.repeat_ns for source in self._asked.values()]
         if idle and now_ns < self._free_ns:
             times.append(self._free_ns)
         self.due_ns = min(times)
 
     def _wanted(self) -> dict[NodeId, _Source]:
-        """Return the next question for each old owner; nothing if all that is needed is here.
+        """Return the next source to fetch from each old owner; empty if the transfer is done.
 
-        All owners are asked, also more than needed. But those that seem dead or do not answer are
+        All owners are asked, even more than required. But those that seem dead or do not answer are
         asked only if they are needed.
         """
-        alive, patient = {}, {}
-        for owner in dict.fromkeys(each.node for each in self._sources):
+        alive, responsive = {}, {}
+        for owner in dict.fromkeys(source.node for source in self._sources):
             alive[owner] = self._node.alive(owner)
-            patient[owner] = self._silence[owner] < UNANSWERED_MAX
-        lost = {each for each in self._replaced if not (alive.get(each) or patient.get(each))}
+            responsive[owner] = self._silence[owner] < UNANSWERED_MAX
+        lost = {node for node in self._replaced if not (alive.get(node) or responsive.get(node))}
         complete: Counter[int] = Counter()
         possible: Counter[int] = Counter()
-        for each in self._sources:
-            complete[each.partition] += each.done
-            possible[each.partition] += each.done or each.node not in lost
-        wanted: dict[NodeId, _Source] = {}
-        for each in self._sources:
-            required = min(self._required, possible[each.partition])
-            needed = complete[each.partition] < required
-            if each.done or not (needed or (alive[each.node] and patient[each.node])):
+        for source in self._sources:
+            complete[source.partition] += source.done
+            possible[source.partition] += source.done or source.node not in lost
+        next_sources: dict[NodeId, _Source] = {}
+        for source in self._sources:
+            required = min(self._required, possible[source.partition])
+            needed = complete[source.partition] < required
+            if source.done or not (needed or (alive[source.node] and responsive[source.node])):
                 continue
-            if each.node not in wanted or each.after:  # a begun partition comes first
-                wanted[each.node] = each
-        return wanted
+            if source.node not in next_sources or source.after:  # a begun partition comes first
+                next_sources[source.node] = source
+        return next_sources
 
     def take(self, now: Instant, sender: NodeId, chunk: dynamo_pb2.Chunk) -> None:
-        """Merge what came, and ask for more once the throttle allows it."""
+        """Merge a received chunk, and request more once the throttle allows it."""
         source = self._asked.get(sender)
         if source is None or chunk.number != source.number:
             return  # possibly of an earlier ring, whose data is no longer complete
@@ -169,13 +170,13 @@ class Transfers:
         del self._asked[sender]
         self._silence[sender] = 0
         rate = self._node.settings.transfer_bytes_per_s
-        # All old owners share the limit: pieces that come together are paid for in turn.
+        # All old owners share the limit: the delays of chunks that arrive together add up.
         self._free_ns = max(self._free_ns, now.monotonic_ns) + size * SECOND_NS // rate
         self.due_ns = now.monotonic_ns
         self.wake(now)
 
     def answer(self, epoch: int, pull: dynamo_pb2.Pull) -> dynamo_pb2.Chunk:
-        """Return the next piece of a partition.
+        """Return the next chunk of a partition.
 
         The keys are listed once per epoch, since the new owner gets later writes anyway.
         """
@@ -220,7 +221,7 @@ class _Command:
 
 @dataclass(slots=True)
 class _Decree:
-    """The next ring, as this node proposes it."""
+    """This node's Paxos proposal for the next ring."""
 
     state: dynamo_pb2.RingState  # the proposed ring
     proposal: dynamo_pb2.Proposal = field(default_factory=dynamo_pb2.Proposal)
@@ -234,13 +235,13 @@ class _Decree:
 
 
 class Rings:
-    """The present ring, its changes, and the data that moves.
+    """Holds the current ring, decides ring changes and starts the data transfers.
 
-    The node that an operator asks proposes the next ring to the members of the present one. They
+    The node that receives an operator's command proposes the next ring to the current members. They
     decide by Paxos, once per epoch, so each epoch has one ring. (Dynamo, §4.8.1, lets views of the
-    membership converge by gossip, and two changes at a time can then give two views of who owns a
-    key.) Every message has its sender's epoch: requests by an older ring are refused, and the
-    sender is told.
+    membership converge by gossip, and two concurrent changes can then give two views of a key's
+    owners.) Every message carries its sender's epoch: requests from an older epoch are refused, and
+    the sender is sent the current ring.
 
     With ``ring_changes = "joint"`` a change takes two epochs. In the first, reads, writes and the
     decision on the second need a quorum of both the old and the new owners, while the new ones
@@ -254,7 +255,7 @@ class Rings:
     ) -> None:
         self._node = node
         self._rng = rng
-        self._changed = changed  # continues open operations by the new ring
+        self._changed = changed  # reissues pending operations under the new ring
         self.state = dynamo_pb2.RingState()
         self._writes: list[Put] = []
         self._votes = Acceptors(lambda epoch: b"", VOTE_SPACE)
@@ -262,17 +263,17 @@ class Rings:
         self._decree: _Decree | None = None
         self._commands: list[_Command] = []
         self._moved: set[NodeId] = set()  # nodes that have all their data of this epoch
-        self._repeat_ns: int | None = None  # when to repeat that this node has
+        self._repeat_ns: int | None = None  # when to announce again that this node has its data
 
     def load(self, now: Instant, saved: Saved, initial: dynamo_pb2.RingState) -> None:
-        """Start with the saved ring, or with that of the first members."""
+        """Start with the saved ring, or with ``initial`` if there is none."""
         self._votes.load(saved)
         encoded = saved.get(META, RING)
         state = initial if encoded is None else dynamo_pb2.RingState.FromString(encoded)
         self._go_by(now, state)
 
     def writes(self) -> list[Put]:
-        """Return what must be durable before others hear of it, once."""
+        """Return and clear the writes that must be durable before messages are sent."""
         writes, self._writes = self._writes, []
         return [*writes, *self._votes.writes()]
 
@@ -323,8 +324,8 @@ class Rings:
         state = self.state
         joint = self._node.settings.ring_changes is RingChanges.JOINT
         command = _Command(request_id, deadline_ns, state.epoch + 1 + joint, joining, leaving)
-        to_be = {*(state.next_owners or state.owners)}
-        if joining in to_be and leaving not in to_be and self._decree is None:
+        future_members = {*(state.next_owners or state.owners)}
+        if joining in future_members and leaving not in future_members and self._decree is None:
             # A repeated request: it is done already, or in progress.
             command.epoch = state.epoch + bool(state.next_owners)
             self._commands.append(command)
@@ -332,38 +333,38 @@ class Rings:
             return
         if self._decree is not None:
             raise under_way(state)
-        wanted = next_ring(state, joining, leaving, self._node.settings.n, joint)
+        proposed = next_ring(state, joining, leaving, self._node.settings.n, joint)
         self._commands.append(command)
-        self._decree = _Decree(wanted)
+        self._decree = _Decree(proposed)
         self._prepare(now)
 
     def _answer_commands(self, now: Instant, epoch: int, others: bool = False) -> None:
-        node, open_ = self._node, []
+        node, unanswered = self._node, []
         for command in self._commands:
             if others:
                 text = f"another change became epoch {epoch}"
                 node.outbox.reply(command.request_id, Overloaded(text))
             elif epoch >= command.epoch and not self.state.next_owners:
                 if command.joining is not None and command.joining not in self.state.owners:
-                    gone = InvalidRequest(f"{command.joining} was replaced before it had joined")
-                    node.outbox.reply(command.request_id, gone)
+                    refusal = InvalidRequest(f"{command.joining} was replaced before it had joined")
+                    node.outbox.reply(command.request_id, refusal)
                     continue
                 served = storage_pb2.Served(node=node.name)
-                words = change_words(command.joining, command.leaving)
-                done = control_pb2.CommandResponse(served=served, words=words)
-                node.outbox.reply(command.request_id, done)
+                description = change_words(command.joining, command.leaving)
+                response = control_pb2.CommandResponse(served=served, words=description)
+                node.outbox.reply(command.request_id, response)
             elif now.monotonic_ns >= command.deadline_ns:
-                # The change continues, even if nobody waits for it.
+                # The change continues after the command has timed out.
                 error: OperationError = QuorumTimeout(len(self._moved), len(members_of(self.state)))
                 node.outbox.reply(command.request_id, error)
             else:
-                open_.append(command)
-        self._commands = open_
+                unanswered.append(command)
+        self._commands = unanswered
 
-    # Deciding on the next ring: Paxos among the members of the present one.
+    # Deciding on the next ring: Paxos among the members of the current one.
 
     def _majority(self, granted: list[NodeId]) -> bool:
-        """Return whether a majority of the owners has granted it, and of the next ones if any."""
+        """Return whether ``granted`` is a majority of the owners, and of any next owners."""
         groups = [{*self.state.owners}, {*self.state.next_owners}]
         return all(2 * len(group.intersection(granted)) > len(group) for group in groups if group)
 
@@ -422,7 +423,7 @@ class Rings:
     # The ring itself.
 
     def adopt(self, now: Instant, state: dynamo_pb2.RingState) -> None:
-        """Accept ``state`` as the present ring if it is a later one."""
+        """Make ``state`` the current ring if its epoch is newer."""
         if state.epoch <= self.state.epoch:
             return
         encoded = state.SerializeToString()
@@ -454,9 +455,9 @@ class Rings:
         self._moved = set()
         self._repeat_ns = None
         self._transfers.stop()
-        wanted = self._gained(state)
-        if wanted:
-            self._transfers.begin(now, wanted, self._required(), state.replaced)
+        gained = self._gained(state)
+        if gained:
+            self._transfers.begin(now, gained, self._required(), state.replaced)
         else:
             self._complete_if_moved(now)
 
@@ -477,7 +478,7 @@ class Rings:
         }
 
     def _required(self) -> int:
-        """Return how many old owners must have sent everything: every quorum has one of them."""
+        """Return how many old owners must send all their data: enough to meet every quorum."""
         settings = self._node.settings
         if settings.ring_changes is RingChanges.EAGER:
             return 1
@@ -507,9 +508,9 @@ class Rings:
         state, ring = self.state, self._node.ring
         gaining = {
             owner
-            for holding, coming in zip(ring.preferences, ring.next_preferences, strict=False)
-            for owner in coming
-            if owner not in holding
+            for old_owners, new_owners in zip(ring.preferences, ring.next_preferences, strict=False)
+            for owner in new_owners
+            if owner not in old_owners
         }
         member = self._node.name in members_of(state)
         if self._decree is None and member and state.next_owners and self._moved >= gaining:
@@ -522,7 +523,7 @@ class Rings:
     # Time and messages.
 
     def wake(self, now: Instant) -> None:
-        """Repeat unanswered questions, and give up overdue commands."""
+        """Retry unanswered requests, and time out overdue commands."""
         now_ns = now.monotonic_ns
         if self._decree is not None and now_ns >= self._decree.retry_ns:
             self._prepare(now)
@@ -540,7 +541,7 @@ class Rings:
         times += [command.deadline_ns for command in self._commands]
         if self._decree is not None:
             times.append(self._decree.retry_ns)
-        return min((each for each in times if each is not None), default=None)
+        return min((due_ns for due_ns in times if due_ns is not None), default=None)
 
     def hear_epoch(self, sender: NodeId, epoch: int) -> None:
         """Compare a sender's epoch with ours: send it the ring if it is behind, else ask for it."""
@@ -550,7 +551,7 @@ class Rings:
             self._send(sender, dynamo_pb2.Movement(ring_wanted=True))
 
     def receive(self, now: Instant, sender: NodeId, message: dynamo_pb2.Movement) -> None:
-        """Take a ring, a vote on one, or a piece of a partition."""
+        """Handle a ring, a vote on one, or a message of a partition transfer."""
         if message.HasField("ring"):
             self.adopt(now, message.ring)
         if message.ring_wanted:
@@ -569,8 +570,8 @@ class Rings:
             self._has_moved(now, sender)
 
     def _pull(self, owner: NodeId, pull: dynamo_pb2.Pull) -> None:
-        # The ring goes along: an owner that answers has adopted it, and refuses requests by the old
-        # one.
+        # The request includes the ring, so an owner that answers has adopted it and refuses
+        # requests from the old epoch.
         self._send(owner, dynamo_pb2.Movement(ring=self.state, pull=pull))
 
     def _send(self, peer: NodeId, movement: dynamo_pb2.Movement) -> None:

@@ -1,14 +1,14 @@
 """Merkle trees that are updated with every write (Dynamo §4.7).
 
 There is one tree per partition of the ring. All N replicas of a partition should have the same
-keys, so the same tree serves the comparison with each of them. A key's leaf follows from the bits
-of its position after those of the partition; there it counts with a digest of itself and its
-versions. Every node is the exclusive or of the digests below it, as in Riak's "tictac" trees. So a
-change costs one operation per level, whatever else the leaf has. Two different sets of keys give
-the same node with probability 2**-64.
+keys, so the same tree serves the comparison with each of them. A key's leaf is given by the bits of
+its position after those of the partition, and holds a digest of the key and its versions. Every
+tree node is the XOR of the digests below it, as in Riak's "tictac" trees. So a change costs one
+operation per level, however many keys the leaf has. Two different sets of keys collide with
+probability 2**-64.
 
-The trees are not on disk. A node reads its whole store when it starts anyway, and building them
-takes 3 microseconds per key. On disk they would make five records of every write. (Riak needs that,
+The trees are not persisted. A node reads its whole store at startup anyway, and building them takes
+3 microseconds per key. Persisting them would turn every write into five records. (Riak needs that,
 since its stores do not fit into memory.)
 
 Nodes are numbered from the root (0) down, level by level, as in a heap.
@@ -30,7 +30,7 @@ LEAVES: Final = FANOUT**LEVELS
 FIRST_LEAF: Final = (LEAVES - 1) // (FANOUT - 1)
 NODES: Final = FIRST_LEAF + LEAVES
 
-Digest = int  # 64 bits; 0: nothing is held
+Digest = int  # 64 bits; 0: no data
 
 
 def digest_of(where: int, encoded: bytes) -> Digest:
@@ -42,7 +42,7 @@ def digest_of(where: int, encoded: bytes) -> Digest:
 
 
 def children(node: int) -> range:
-    """Return the numbers of the nodes right below ``node``, which is not a leaf."""
+    """Return the numbers of the children of ``node``, which is not a leaf."""
     first = node * FANOUT + 1
     return range(first, first + FANOUT)
 
@@ -61,19 +61,19 @@ class MerkleTree:
 
     @property
     def root(self) -> Digest:
-        """The exclusive or of all digests."""
+        """The XOR of all digests."""
         return self._nodes[0]
 
     def update(self, leaf: int, key: str, digest: Digest) -> None:
         """Set the digest of ``key``; 0 removes it."""
-        held = self._keys[leaf]
-        change = held.get(key, 0) ^ digest
+        digests = self._keys[leaf]
+        change = digests.get(key, 0) ^ digest
         if not change:
             return
         if digest:
-            held[key] = digest
+            digests[key] = digest
         else:
-            del held[key]
+            del digests[key]
         nodes = self._nodes
         node = leaf
         while node:
@@ -88,31 +88,31 @@ class MerkleTree:
     def add_up(self) -> None:
         """Compute every node from the leaves."""
         nodes = self._nodes = [0] * NODES
-        for leaf, held in self._keys.items():
-            nodes[leaf] = reduce(xor, held.values(), 0)
+        for leaf, digests in self._keys.items():
+            nodes[leaf] = reduce(xor, digests.values(), 0)
         for node in range(NODES - 1, 0, -1):
             nodes[(node - 1) >> FANOUT_BITS] ^= nodes[node]
 
     def digests_below(self, node: int) -> list[Digest]:
-        """Return the digests of the nodes right below ``node``, which is not a leaf."""
+        """Return the digests of the children of ``node``, which is not a leaf."""
         below = children(node)
         return self._nodes[below.start : below.stop]
 
     def differing(self, node: int, theirs: Sequence[Digest]) -> list[int]:
-        """Return the nodes right below ``node`` whose digests another replica has differently."""
+        """Return the children of ``node`` whose digests differ from another replica's."""
         below = children(node)
         mine = self._nodes[below.start : below.stop]
         return [child for child, one, two in zip(below, mine, theirs, strict=True) if one != two]
 
     def keys_of(self, leaf: int) -> dict[str, Digest]:
-        """Return the keys of a leaf with their digests, not to be changed."""
+        """Return the keys of a leaf with their digests; the caller must not modify them."""
         return self._keys.get(leaf, {})
 
 
 class MerkleForest:
     """The trees of all partitions of which this node holds keys.
 
-    After a change of the ring these may include partitions of others; nobody asks for their trees.
+    After a ring change these may include partitions of other nodes, which are never compared.
     """
 
     def __init__(self, partitions: int) -> None:
@@ -129,13 +129,13 @@ class MerkleForest:
             tree.add_up()
 
     def update(self, key: str, encoded: bytes) -> None:
-        """Note the present versions of ``key``. Costs two hashes and one step per level."""
+        """Record the current versions of ``key``. Costs two hashes and one step per level."""
         where = position(key)
         tree, leaf = self._place(where)
         tree.update(leaf, key, digest_of(where, encoded))
 
     def _place(self, where: int) -> tuple[MerkleTree, int]:
-        """Return the tree and the leaf of a position; makes the tree if needed."""
+        """Return the tree and the leaf of a position, creating the tree if needed."""
         # The partition is the integer part of position * Q, the leaf the first bits after it.
         scaled = where * self._partitions
         return self._trees[scaled >> HASH_BITS], FIRST_LEAF + ((scaled & _FRACTION) >> _LEAF_SHIFT)

@@ -1,4 +1,4 @@
-"""What the parts of one node share, and its outbox: what one round of inputs wants done."""
+"""State shared by the components of one node, and the outbox that collects their effects."""
 
 from collections import Counter, OrderedDict
 from collections.abc import Iterable, Iterator
@@ -43,7 +43,7 @@ from replication.values.versions import (
 if TYPE_CHECKING:
     from leaderless.dynamo.detector import Detector
 
-# Background work stops at one part in this many of ``pending_max``.
+# Background work stops when ``pending_max / BACKGROUND_SHARE`` requests are pending.
 BACKGROUND_SHARE: Final = 4
 
 # Counters of a node's status since it started, in the order of the report.
@@ -52,11 +52,11 @@ COUNTERS = (
     "writes",
     "forwarded",  # forwarded to a replica of the key
     "retransmissions",  # of requests that a peer had not answered
-    "stand_ins_asked",  # nodes asked in the place of a dead primary
-    "overloaded",  # refused, since too many questions were open
+    "stand_ins_asked",  # fallback nodes asked instead of a dead primary
+    "overloaded",  # refused, since too many requests were pending
     "quorum_unreachable",
     "quorum_timeouts",
-    "writes_recognised",  # retries of writes that were still held
+    "writes_recognised",  # retries of writes that were still stored
     "writes_incomplete",  # not acknowledged by every replica in time
     "read_mismatches",  # reads with different answers
     "read_bytes",  # received from other replicas
@@ -75,11 +75,11 @@ COUNTERS = (
     "compare_and_sets",  # successful ones coordinated here
     "ballots_lost",  # to another proposer
     "proposals_recovered",  # unfinished ones of other proposers
-    "ring_epoch",  # of the present ring
-    "stale_rings_refused",  # requests by an older ring
+    "ring_epoch",  # of the current ring
+    "stale_rings_refused",  # requests from an older ring epoch
     "transfer_keys",  # received with moved partitions
     "transfer_bytes",
-    "false_suspicions",  # peers suspected, then heard again in the same life
+    "false_suspicions",  # peers suspected, then heard again without a restart
     "merkle_exchanges",  # begun here and answered
     "merkle_ranges_compared",  # partitions compared in these
     "merkle_ranges_differing",
@@ -120,10 +120,11 @@ MESSAGE_BYTES_MAX = 512 * 1024
 class Outbox:
     """The effects of one round of inputs, ordered by ``flush``.
 
-    The order is: ask, persist, send, reply, observe. So nothing that this node answers precedes the
-    writes of the same round. Its questions may: "store this" promises nothing about its own copy,
-    and its dot is used up even if a crash forgets it, since an actor has one life. All replicas
-    then sync a write at once, not the coordinator first, and the write is faster by one sync.
+    The order is: send requests, persist, send other messages, reply, observe. So no reply of this
+    node precedes the disk writes of the same round. Its requests may: a store request guarantees
+    nothing about the sender's own copy, and its dot is never reused even if a crash loses it, since
+    every restart creates a new actor. All replicas then sync a write in parallel with the
+    coordinator, which saves the latency of one sync.
 
     There is one message per peer and round, not one per operation: making, writing and parsing a
     message costs more than its content (6.0 against 2.4 microseconds for a store to two peers, at
@@ -132,21 +133,21 @@ class Outbox:
 
     def __init__(self, life: int) -> None:
         self._life = life
-        self.epoch = 0  # of the present ring
+        self.epoch = 0  # of the current ring
         self._open: dict[NodeId, dynamo_pb2.DynamoMessage] = {}
         self._open_bytes: dict[NodeId, int] = {}
-        self._answering: set[NodeId] = set()  # peers whose open message has more than questions
+        self._answering: set[NodeId] = set()  # peers whose open message must wait for the disk
         self._sends: list[Effect] = []
         self._replies: list[Effect] = []
         self._observations: list[Effect] = []
 
     def batch(self, peer: NodeId, payload_bytes: int = 0) -> dynamo_pb2.Batch:
-        """Return the batch to ``peer`` with room for this payload; it leaves after the writes."""
+        """Return a batch to ``peer`` with space for the payload, sent after the disk writes."""
         self._answering.add(peer)
         return self.question(peer, payload_bytes)
 
     def question(self, peer: NodeId, payload_bytes: int) -> dynamo_pb2.Batch:
-        """Return the same for a question, which may leave before the writes."""
+        """Like ``batch``, but for a request, which may be sent before the disk writes."""
         message = self._open.get(peer)
         if message is None:
             message = self._begin(peer)
@@ -157,7 +158,7 @@ class Outbox:
         return message.batch
 
     def send(self, peer: NodeId, message: dynamo_pb2.DynamoMessage) -> None:
-        """Send a message of its own, which must not change any more."""
+        """Send ``message`` unbatched; the caller must not modify it afterwards."""
         message.life, message.epoch = self._life, self.epoch
         self._sends.append(Send(peer, message))
 
@@ -179,7 +180,7 @@ class Outbox:
         self._observations.append(Observe(event))
 
     def flush(self, writes: list[Write]) -> list[Effect]:
-        """Return all effects, those that need them after ``writes``, and begin anew."""
+        """Return and clear all effects; those that depend on ``writes`` come after them."""
         effects: list[Effect] = []
         if writes:
             for peer in [peer for peer in self._open if peer not in self._answering]:
@@ -205,10 +206,10 @@ class Outbox:
 
 @dataclass(slots=True)
 class Node:
-    """What the parts of one node share, for one life of the node."""
+    """State shared by the components of one node, for one process lifetime."""
 
     name: NodeId
-    actor: str  # the name in dots, unique to this life
+    actor: str  # the name in dots, unique to this process lifetime
     settings: DynamoSettings
     ring: Ring
     versioning: Versioning
@@ -216,19 +217,19 @@ class Node:
     stand_ins: Replica  # versions kept for primaries that missed them
     pending: PendingTable
     outbox: Outbox
-    life: int  # a new number at each start
-    numbers: Iterator[int]  # for questions; no other life of this node uses them
+    life: int  # identifies the process lifetime: a new number at each start
+    numbers: Iterator[int]  # request numbers, never reused after a restart
     peers: list[NodeId]  # the other members, in the same order everywhere
     detector: "Detector" = field(init=False)
-    lives: dict[NodeId, int] = field(default_factory=dict)  # of the peers, as last heard
+    lives: dict[NodeId, int] = field(default_factory=dict)  # last known ``life`` of each peer
     counters: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(COUNTERS, 0)))
     is_member: bool = True
     served_by: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
     forgotten: dict[str, int] = field(default_factory=dict)  # by key: see ``next_dot``
     deleted: dict[str, None] = field(default_factory=dict)  # keys that ``Tombstones`` has to check
     released: dict[str, None] = field(default_factory=dict)  # keys that ``Leftovers`` has to check
-    purged: dict[str, VersionVector] = field(default_factory=dict)  # to recognise zombies
-    late_ns: int = 0  # how late the node last acted
+    purged: dict[str, VersionVector] = field(default_factory=dict)  # to detect resurrected keys
+    late_ns: int = 0  # how late the last timer fired
     replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads
     coordinator_times: ResponseTimes = field(default_factory=ResponseTimes)  # of forwards
     # A heap of (due_ns, number of the operation, when its requests were last sent).
@@ -244,23 +245,23 @@ class Node:
             heappush(self.retransmit_timers, (now_ns + self.settings.retransmit_ns, number, now_ns))
 
     def encoded(self, key: str) -> bytes:
-        """Return this node's versions of ``key``, as a primary and as a stand-in.
+        """Return this node's versions of ``key``, merged from its primary and fallback stores.
 
-        Both, since a ring may have made a stand-in a primary. What it took before was acknowledged,
-        and is dropped only when it is handed over.
+        A ring change may have made a fallback node a primary. The writes that it accepted as a
+        fallback were acknowledged, and are dropped only after their handoff.
         """
         if key not in self.stand_ins:
             return self.replica.encoded(key)
         if key not in self.replica:
             return self.stand_ins.encoded(key)
-        own, kept = self.replica.siblings(key), self.stand_ins.siblings(key)
-        return encode(self.versioning.merge(own, kept))
+        own, fallback = self.replica.siblings(key), self.stand_ins.siblings(key)
+        return encode(self.versioning.merge(own, fallback))
 
     def next_dot(self, key: str, context: VersionVector) -> Dot:
         """Return an unused dot for a write of ``key``.
 
-        It is later than those held as a primary and as a stand-in, those dropped in this life, and
-        those in the context: a reader may remember a dot that this node has forgotten.
+        It is later than the dots in the primary and fallback stores, those dropped since the last
+        start, and those in the context: a reader may remember a dot that this node has dropped.
         """
         actor = self.actor
         return actor, 1 + max(
@@ -271,16 +272,16 @@ class Node:
         )
 
     def forget(self, key: str, replica: Replica) -> None:
-        """Drop ``key`` from ``replica``, but remember which dots this life has used."""
+        """Drop ``key`` from ``replica``, but remember the highest dot that this actor used."""
         top = replica.siblings(key).vector.top(self.actor)
         if top:
             self.forgotten[key] = max(top, self.forgotten.get(key, 0))
         replica.drop(key)
 
     def may_work_in_the_background(self) -> bool:
-        """Return whether clients leave time for repairs, hints and trees.
+        """Return whether there is spare capacity for read repair, hints and anti-entropy.
 
-        A node that acts a whole heartbeat late has too much to do.
+        A node whose timers fire a whole heartbeat interval late is overloaded.
         """
         if self.late_ns > self.settings.heartbeat_ns:
             return False
@@ -289,9 +290,9 @@ class Node:
     def merge(
         self, key: str, incoming: Siblings, encoded: bytes, replica: Replica | None = None
     ) -> tuple[bool, Siblings]:
-        """Merge into this replica or another, and observe what that changed.
+        """Merge into ``replica`` (default: the primary store), and emit events for the changes.
 
-        Returns whether anything changed, and the versions held now.
+        Returns whether anything changed, and the versions stored now.
         """
         into = self.replica if replica is None else replica
         before, after = into.merge(key, incoming, encoded)
@@ -300,7 +301,7 @@ class Node:
         if self.settings.purge is not Purge.NEVER and into is self.replica:
             self._watch_deletes(key, after)
         if not before.versions and into is self.replica and self.name not in self.ring.owners(key):
-            self.released[key] = None  # it came late, as the repair of a read by an earlier ring
+            self.released[key] = None  # arrived late, e.g. as read repair under an earlier ring
         if before.versions or len(after.versions) > 1:
             for event in change_events(key, before, after):
                 self.record(event)
@@ -312,10 +313,10 @@ class Node:
         return True, after
 
     def merge_new(self, key: str, write: Siblings, encoded: bytes, dot: Dot) -> None:
-        """Merge a write that has just got its ``dot``, and tell if another wins over it at once."""
-        changed, held = self.merge(key, write, encoded)
-        if changed and dot not in held.versions:
-            self.record(version_dropped(key, write.versions[dot], held))
+        """Merge a write with a new ``dot``, and report if another version discards it at once."""
+        changed, stored = self.merge(key, write, encoded)
+        if changed and dot not in stored.versions:
+            self.record(version_dropped(key, write.versions[dot], stored))
 
     def _watch_deletes(self, key: str, after: Siblings) -> None:
         if after.is_deleted():
@@ -330,11 +331,11 @@ class Node:
                 return
 
     def observe(self, happened: Message) -> None:
-        """Add what has happened to the history, and count it."""
+        """Wrap ``happened`` in an event, add it to the history, and count it."""
         self.record(event_of(happened))
 
     def record(self, event: event_pb2.Event) -> None:
-        """Do the same with an event."""
+        """Add ``event`` to the history, and count it."""
         counter = COUNTED.get(event.WhichOneof("kind") or "")
         if counter is not None:
             self.counters[counter] += 1
@@ -366,7 +367,7 @@ class Node:
             self.forward_replies.popitem(last=False)
 
     def served(self, replicas: Iterable[NodeId], targets: Targets) -> storage_pb2.Served:
-        """Return who served. Messages without stand-ins are few, and are made only once."""
+        """Return the ``Served`` message for ``replicas``; cached unless fallbacks took part."""
         key = tuple(replicas)
         stand_ins = targets.stand_ins
         served = None if stand_ins else self.served_by.get(key)

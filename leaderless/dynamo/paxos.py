@@ -1,8 +1,8 @@
 """The acceptors of single-decree Paxos, one per key (Lamport, "Paxos Made Simple", 2001).
 
-Each replica of a key is an acceptor. Its promises and what it has accepted are durable before
-others hear of them. A chosen proposal becomes the replica's state, and the next one starts from
-there, as in Cassandra.
+Each replica of a key is an acceptor. Its promises and accepted proposals are durable before it
+replies. A chosen proposal becomes the replica's state, and the next one starts from there, as in
+Cassandra.
 """
 
 from collections import defaultdict
@@ -20,7 +20,7 @@ NO_BALLOT: Final[Rank] = (0, "")
 
 
 def rank(ballot: dynamo_pb2.Ballot) -> Rank:
-    """Return the order of a ballot; (0, "") comes first."""
+    """Return the sort key of a ballot; (0, "") comes first."""
     return ballot.round, ballot.actor
 
 
@@ -39,7 +39,7 @@ class Acceptors:
             self._records[key.decode()] = dynamo_pb2.PaxosRecord.FromString(encoded)
 
     def writes(self) -> list[Put]:
-        """Return what must be durable before others hear of it, once."""
+        """Return and clear the writes that must be durable before messages are sent."""
         if not self.changed:
             return []
         writes = [
@@ -106,7 +106,7 @@ class Acceptors:
         return answer
 
     def record(self, key: str) -> dynamo_pb2.PaxosRecord | None:
-        """Return what must be remembered of ``key``, None for nothing."""
+        """Return the acceptor state of ``key``, None if there is none."""
         return self._records.get(key)
 
     def keys(self) -> list[str]:
@@ -114,7 +114,7 @@ class Acceptors:
         return list(self._records)
 
     def absorb(self, key: str, other: dynamo_pb2.PaxosRecord) -> None:
-        """Also remember what another acceptor did, since this one replaces it."""
+        """Merge in the state of another acceptor, which this one replaces."""
         record = self._records[key]
         if rank(other.promised) > rank(record.promised):
             record.promised.CopyFrom(other.promised)

@@ -1,4 +1,4 @@
-"""What a coordinator waits for, and until when, as plain values without messages or timers."""
+"""Quorum sizes, and the coordinator's pending requests with their deadlines, as plain data."""
 
 from collections.abc import Callable, Iterable, Iterator
 from dataclasses import dataclass, field
@@ -13,7 +13,7 @@ from replication.protocol import Instant, NodeId, RequestId, StorageResponse
 from replication.v1 import storage_pb2
 from replication.values.versions import Dot, Siblings, VersionVector
 
-# Who asked: a client of this node, or a peer that forwarded, with the number of its request.
+# The requester: a client of this node, or a forwarding peer with the number of its request.
 Origin: TypeAlias = RequestId | tuple[NodeId, int]
 
 WriteBody: TypeAlias = storage_pb2.PutRequest | storage_pb2.DeleteRequest
@@ -30,9 +30,9 @@ def counts(node: NodeId, group: tuple[NodeId, ...], targets: Targets) -> bool:
 
 @dataclass(slots=True)
 class Need:
-    """How many answers make a quorum. Do not change it after it was made."""
+    """The number of answers that make a quorum. Treat it as immutable."""
 
-    replicas: int  # R or W, stand-ins included
+    replicas: int  # R or W, fallback nodes included
     primaries: int  # of these, how many must be primaries (Riak's PR and PW)
     among: tuple[NodeId, ...] | None = None  # LOCAL_QUORUM: only these replicas count
 
@@ -43,15 +43,15 @@ class Need:
     def met(self, answered: Iterable[NodeId], targets: Targets) -> bool:
         """Return whether these answers are enough.
 
-        While data moves, the old and the new owners each need a quorum. So a write or read of now
-        meets those under the rings before and after.
+        While data moves, the old and the new owners each need a quorum. So an operation during a
+        ring change overlaps with those under both the previous and the next ring.
         """
         if self.among is not None:
             answered = self.counted(answered)
         if targets.joint:
             answered = list(answered)
             return all(
-                self._met([each for each in answered if counts(each, group, targets)], targets)
+                self._met([node for node in answered if counts(node, group, targets)], targets)
                 for group in targets.joint
             )
         return self._met(answered, targets)
@@ -65,7 +65,7 @@ class Need:
 
 
 def is_conditional(body: Forwardable) -> TypeGuard[Conditional]:
-    """Return whether the replicas must agree on an order: for compare-and-set and reads of it."""
+    """Return whether the request needs Paxos: a compare-and-set or a linearizable read."""
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         return True
     return body.consistency == storage_pb2.CONSISTENCY_LINEARIZABLE and isinstance(
@@ -83,7 +83,7 @@ def is_local(body: Forwardable) -> bool:
 
 
 def need(body: Forwardable, settings: DynamoSettings) -> Need:
-    """Return what a request waits for.
+    """Return the quorum that a request waits for.
 
     An explicit number takes precedence over the level, the level over the cluster's default. Raises
     InvalidRequest for a number that no quorum of N replicas can reach.
@@ -99,10 +99,10 @@ def need(body: Forwardable, settings: DynamoSettings) -> Need:
     majority = settings.replicas // 2 + 1
     if isinstance(body, storage_pb2.CompareAndSetRequest):
         # Once a majority has agreed on it, it is a write like any other: plain reads see it, too.
-        wanted = (
+        write_quorum = (
             settings.replicas if body.consistency == storage_pb2.CONSISTENCY_ALL else settings.w
         )
-        return Need(max(majority, wanted), max(majority, settings.pw))
+        return Need(max(majority, write_quorum), max(majority, settings.pw))
     if is_conditional(body):
         return Need(majority, majority)
     if isinstance(body, storage_pb2.GetRequest):
@@ -111,9 +111,9 @@ def need(body: Forwardable, settings: DynamoSettings) -> Need:
     else:
         name, explicit, default = "w", body.w, settings.w
         primaries = body.pw or settings.pw
-    for word, count in ((name, explicit), (f"p{name}", primaries)):
+    for parameter, count in ((name, explicit), (f"p{name}", primaries)):
         if count > settings.replicas:
-            raise InvalidRequest(f"{word} is {count}, expected 1 to {settings.replicas_text}")
+            raise InvalidRequest(f"{parameter} is {count}, expected 1 to {settings.replicas_text}")
     replicas = explicit or _level(body, settings, default)
     return Need(max(replicas, primaries), primaries)
 
@@ -157,7 +157,7 @@ class AcceptedWrite:
 
 @dataclass(slots=True)
 class ChosenWrite:
-    """What Paxos has chosen for a key, and an answer that is based on it."""
+    """A value chosen by Paxos for a key, and the client's answer that depends on it."""
 
     key: str
     siblings: Siblings
@@ -194,7 +194,7 @@ class PendingWrite:
         return len(self.acknowledged) == len(self.targets.asked)
 
     def missed(self) -> list[NodeId]:
-        """Return the primaries that lack it and have no hint or stand-in for it."""
+        """Return the primaries that lack the write and have no hint or fallback copy of it."""
         have = (*self.acknowledged, *self.hinted)
         silent = [node for node in self.targets.asked if node not in have]
         return [self.targets.stand_ins.get(node, node) for node in silent]
@@ -209,7 +209,7 @@ class PendingRead:
     targets: Targets
     key: str
     began_ns: int
-    asked: tuple[NodeId, ...]  # the asked ones of the targets
+    asked: tuple[NodeId, ...]  # the targets that were sent a request
     answers: dict[NodeId, bytes] = field(default_factory=dict)  # encoded versions
     enough: bool = False  # a quorum has answered
     replied: bool = False
@@ -221,7 +221,7 @@ class PendingRead:
     repairs: dict[NodeId, dynamo_pb2.Store] = field(default_factory=dict)  # blocking, as sent
 
     def add(self, replica: NodeId, siblings: bytes) -> bool:
-        """Take an answer; return True once, when it completes the quorum."""
+        """Record an answer; return True once, when it completes the quorum."""
         if replica in self.answers or replica not in self.asked:
             return False
         self.answers[replica] = siblings
@@ -241,7 +241,7 @@ class PendingForward:
 
     request_id: RequestId
     needed: int  # R or W
-    coordinator: NodeId  # empty while none has been heard of and nothing was sent
+    coordinator: NodeId  # empty while no primary is known yet and nothing was sent
     began_ns: int = 0
     message: dynamo_pb2.Forward | None = None  # as first sent
 
@@ -258,7 +258,7 @@ class PendingRepair:
 
 @dataclass(slots=True)
 class PendingHedge:
-    """The time at which a waiting read asks one more replica."""
+    """A timer at which a slow read asks one more replica (a hedged read)."""
 
     read: int
 
@@ -269,13 +269,13 @@ class PendingHint:
 
     target: NodeId
     key: str
-    missed: int  # the last missed write that it brings
+    missed: int  # number of the last missed write that it delivers
     bytes: int
 
 
 @dataclass(slots=True)
 class PendingPurge:
-    """A deleted key that all members have to agree to forget."""
+    """A deleted key whose tombstone all members have to agree to purge."""
 
     key: str
     digest: bytes
@@ -284,7 +284,7 @@ class PendingPurge:
 
 @dataclass(slots=True)
 class PendingLeftover:
-    """A copy that may go if every owner of its key has it."""
+    """A leftover copy, which may be dropped if every owner of its key has it."""
 
     key: str
     encoded: bytes
@@ -310,12 +310,12 @@ Item = TypeVar("Item", bound=Pending)
 
 
 class PendingTable:
-    """The open questions of this node, by number, and what to do if one is not answered in time."""
+    """The pending requests of this node, by number, with their deadlines and timeout handlers."""
 
     def __init__(self, numbers: Iterator[int]) -> None:
         self._numbers = numbers
         self._items: dict[int, Pending] = {}
-        # A heap of (monotonic_ns, number, what to do then).
+        # A heap of (monotonic_ns, number, timeout handler).
         self._deadlines: list[tuple[int, int, Callable[[Instant, Any], None]]] = []
 
     def __len__(self) -> int:
@@ -356,12 +356,12 @@ class PendingTable:
 
 
 class Once:
-    """Remembers which forwarded operations were taken, so that a repeated message is ignored.
+    """Deduplicates forwarded operations by their request numbers.
 
     If a write were coordinated twice it would get two dots, and the second could come back after
-    others have overwritten the first. Numbers only grow within a life of the sender, so anything
-    older than the newest ``REMEMBERED`` is refused. This may be forgotten in a restart: a forwarded
-    operation names the life of its receiver.
+    others have overwritten the first. Numbers only grow within a process lifetime of the sender, so
+    anything older than the newest ``REMEMBERED`` is refused. This state need not survive a restart:
+    a forwarded operation names the process lifetime of its receiver.
     """
 
     REMEMBERED = 4096

@@ -1,4 +1,4 @@
-"""Reads: R answers make the reply, all answers make the repair (Dynamo §5).
+"""Quorum reads and read repair: reply after R answers, repair from all answers (Dynamo §5).
 
 All replicas are asked for their versions. With ``read_fanout = "digest"``, as in Cassandra, only as
 many as needed are asked, and only for a digest, which is compared with this node's own copy. Those
@@ -49,28 +49,28 @@ def compare_answers(
 ) -> tuple[Siblings, dict[NodeId, list[storage_pb2.WriteId]]]:
     """Return the merge, and the writes that each stale replica lacks.
 
-    That may be none: it may have a version that was replaced elsewhere.
+    A stale replica may lack no write, and only hold a version that was replaced elsewhere.
     """
     merged = merge_answers(answers, decode, versioning)
     stale = {}
     for replica, answer in answers.items():
-        held = decode(answer)
-        if not merged.same(held):
+        siblings = decode(answer)
+        if not merged.same(siblings):
             stale[replica] = [
                 version.write_id
                 for dot, version in sorted(merged.versions.items())
-                if dot not in held.versions
+                if dot not in siblings.versions
             ]
     return merged, stale
 
 
 DIGEST_BYTES: Final = 8
 LATENCIES_KEPT: Final = 512
-LATENCIES_LEAST: Final = 32  # too few for a percentile
+LATENCIES_LEAST: Final = 32  # fewer samples are too few for a percentile
 
 
 def digest_of(encoded: bytes) -> bytes:
-    """Return the digest that stands for ``encoded`` in an answer."""
+    """Return the digest that represents ``encoded`` in a digest read."""
     return blake2b(encoded, digest_size=DIGEST_BYTES).digest()
 
 
@@ -114,7 +114,7 @@ class Reads:
 
     def _by_health(self, read: PendingRead) -> list[NodeId]:
         """Return the other replicas that may be asked, dead ones last."""
-        others = [each for each in read.targets.asked if each != self._node.name]
+        others = [replica for replica in read.targets.asked if replica != self._node.name]
         return sorted(others, key=self._node.alive, reverse=True)
 
     def _hedge(self, now: Instant, hedge: PendingHedge) -> None:
@@ -123,7 +123,7 @@ class Reads:
         read = node.pending.get(hedge.read)
         if not isinstance(read, PendingRead) or read.enough:
             return
-        spare = [each for each in self._by_health(read) if each not in read.asked]
+        spare = [replica for replica in self._by_health(read) if replica not in read.asked]
         if spare:
             node.counters["hedged_reads"] += 1
             read.hedged = spare[0]
@@ -133,7 +133,7 @@ class Reads:
     # Answers.
 
     def digested(self, now: Instant, replica: NodeId, number: int, digest: bytes) -> None:
-        """Take a digest. It is as good as a full answer if it equals that of this node's copy.
+        """Handle a digest, which counts as a full answer if it matches this node's copy.
 
         That copy is the first answer. It is missing if this node no longer owns the key.
         """
@@ -151,7 +151,7 @@ class Reads:
             node.outbox.question(replica, len(read.key)).loads.add(number=number, key=read.key)
 
     def loaded(self, now: Instant, replica: NodeId, number: int, siblings: bytes) -> None:
-        """Take a replica's versions of the key."""
+        """Handle a replica's versions of the key."""
         read = self._node.pending.get(number)
         if not isinstance(read, PendingRead):
             return
@@ -162,8 +162,8 @@ class Reads:
     def _complete(self, now: Instant, number: int, read: PendingRead) -> None:
         """Reply, since the quorum has answered; with blocking repair, repair first.
 
-        Then R replicas have what the reader is shown, and any R of N include one of them, so that
-        no later read sees less (Cassandra: monotonic quorum reads).
+        Then R replicas have the returned versions, and any R of N include one of them, so no later
+        read returns older ones (Cassandra: monotonic quorum reads).
         """
         blocking = self._node.settings.read_repair is ReadRepair.BLOCKING
         if not blocking or read.need.replicas < 2 or len(set(read.answers.values())) < 2:
@@ -174,7 +174,7 @@ class Reads:
         decode, versioning = self._decoder(read.key), self._node.versioning
         merged, stale = compare_answers(read.answers, decode, versioning)
         read.repaired = encode(merged)
-        read.confirmed = [each for each in read.answers if each not in stale]
+        read.confirmed = [replica for replica in read.answers if replica not in stale]
         for replica, lacked in stale.items():
             self._send_repair(now, read, PendingRepair(read.key, replica, lacked, number), merged)
         self._reply_if_repaired(now, read)
@@ -191,7 +191,7 @@ class Reads:
             self._repair(now, read)
 
     def expire(self, now: Instant, read: PendingRead) -> None:
-        """Stop waiting."""
+        """Time out a read: repair from the answers so far, and fail it if it has no reply yet."""
         self._repair(now, read)
         if not read.replied:
             got = len(read.answers if read.repaired is None else read.confirmed)
@@ -226,19 +226,19 @@ class Reads:
         percentile = node.settings.hedge_percentile
         if percentile is None:
             return
-        # Without the hedge it would have taken longer, but nobody knows how long.
+        # Without the hedge it would have taken longer, by an unknown amount.
         self._latencies_ns.append(now.monotonic_ns - read.began_ns)
-        kept = len(self._latencies_ns)
-        if kept >= LATENCIES_LEAST and node.counters["reads"] % LATENCIES_LEAST == 0:
-            rank = min(kept - 1, int(kept * percentile / 100))
+        sample_count = len(self._latencies_ns)
+        if sample_count >= LATENCIES_LEAST and node.counters["reads"] % LATENCIES_LEAST == 0:
+            rank = min(sample_count - 1, int(sample_count * percentile / 100))
             self._hedge_after_ns = max(1, sorted(self._latencies_ns)[rank])
 
     # Repair.
 
     def _repair(self, now: Instant, read: PendingRead) -> None:
-        """Send every primary that answered what it lacks of the merge (Dynamo §5).
+        """Send the merged versions to every stale primary that answered (Dynamo §5).
 
-        Stand-ins are left alone: they keep only what came while a primary was away.
+        Fallback nodes are not repaired: they keep only the writes made while a primary was down.
         """
         node = self._node
         if len(set(read.answers.values())) < 2:
@@ -279,7 +279,7 @@ class Reads:
             read.repairs[repair.replica] = store
 
     def repaired(self, now: Instant, replica: NodeId, number: int, changed: bool) -> None:
-        """Take the confirmation of a repair."""
+        """Handle the acknowledgement of a repair."""
         repair = self._node.pending.get(number)
         if isinstance(repair, PendingRepair) and repair.replica == replica:
             self._node.pending.remove(number)
@@ -287,11 +287,11 @@ class Reads:
             self._repaired(now, repair, changed)
 
     def _unconfirmed(self, now: Instant, repair: PendingRepair) -> None:
-        """Stop waiting for a confirmation: the next read of the key will find out."""
+        """Time out a repair: the next read of the key detects whether it is still needed."""
         self._repairs -= 1
 
     def _repaired(self, now: Instant, repair: PendingRepair, changed: bool) -> None:
-        # If not, the replica had caught up before.
+        # If nothing changed, the replica had already caught up.
         if changed:
             self._node.counters["versions_healed"] += len(repair.lacked)
             repaired = event_pb2.ReadRepaired(

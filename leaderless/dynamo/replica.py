@@ -1,4 +1,4 @@
-"""The keys that a node holds, in memory and on disk.
+"""The local key-value store of a node, in memory and on disk.
 
 A key is kept as the bytes that are stored and sent, and decoded when needed. So a read that gets
 the same bytes from all replicas decodes nothing, and a large store is loaded fast.
@@ -18,7 +18,7 @@ STAND_IN_SPACE: Final = "stand-in"  # keys held for their primaries, see ``hints
 
 # A decoded key takes about 2 KiB more than its bytes; 20,000 of them are 40 MiB.
 DECODED_MAX: Final = 20_000
-# Replicas are compared many times a second, and of a few keys most are as they were.
+# Replicas are compared many times a second, and in a small store most keys are unchanged.
 LISTED_MAX: Final = 1_000
 
 
@@ -34,9 +34,9 @@ class Replica:
         self._encoded: dict[str, bytes | None] = {}  # all keys; None: see ``_decoded``
         self._decoded: dict[str, Siblings] = {}  # of some keys
         self.changed: dict[str, None] = {}  # since the last call of ``writes``
-        self._dropped: set[str] = set()  # of these; some may be held again
-        self._listed: dict[str, control_pb2.KeyContents] = {}  # since it last changed; some keys
-        self._listed_ring: Ring | None = None  # and by this ring
+        self._dropped: set[str] = set()  # changed keys that were dropped; some may be stored again
+        self._listed: dict[str, control_pb2.KeyContents] = {}  # cache for ``contents``
+        self._listed_ring: Ring | None = None  # the ring that the cache is valid for
 
     def __len__(self) -> int:
         return len(self._encoded)
@@ -50,10 +50,10 @@ class Replica:
 
     def load(self, saved: Saved) -> None:
         """Restore the saved keys."""
-        held = {key.decode(): encoded for key, encoded in saved.scan(self._space)}
-        self._encoded.update(held)
+        stored = {key.decode(): encoded for key, encoded in saved.scan(self._space)}
+        self._encoded.update(stored)
         if self._forest is not None:
-            self._forest.load(held)
+            self._forest.load(stored)
 
     def siblings(self, key: str) -> Siblings:
         """Return the versions of ``key``, EMPTY for none."""
@@ -81,17 +81,17 @@ class Replica:
 
         Both are the same object if nothing changed; otherwise ``writes`` has the change.
         """
-        held = self.siblings(key)
-        merged = self._versioning.merge(held, incoming)
-        if merged is not held:
+        stored = self.siblings(key)
+        merged = self._versioning.merge(stored, incoming)
+        if merged is not stored:
             self._encoded[key] = encoded if merged is incoming else None
             self._decoded[key] = merged
             self.changed[key] = None
             self._listed.pop(key, None)
-        return held, merged
+        return stored, merged
 
     def is_written(self, key: str) -> bool:
-        """Return whether ``writes`` has returned the present versions of ``key``."""
+        """Return whether ``writes`` has returned the current versions of ``key``."""
         return key not in self.changed
 
     def drop(self, key: str) -> None:
@@ -103,7 +103,7 @@ class Replica:
         self._dropped.add(key)
 
     def writes(self) -> list[Write]:
-        """Return what must be durable before others hear of it, once."""
+        """Return and clear the writes that must be durable before messages are sent."""
         if not self.changed:
             return []
         if self._forest is not None:
@@ -132,22 +132,22 @@ class Replica:
     ) -> Iterator[control_pb2.KeyContents]:
         """Yield every key with its replicas and its versions without values, in order of keys.
 
-        ``stands_in`` tells which of them are held for others. A key that has not changed may come
-        as the same object as before: leave it as it is.
+        ``stands_in`` returns whether a key is held for other nodes. The yielded objects are cached:
+        the caller must not modify them.
         """
         if ring is not self._listed_ring:
             self._listed, self._listed_ring = {}, ring
         for key in sorted(self._encoded):
-            found, stand_in = self._listed.get(key), stands_in(key)
-            if found is None or found.stand_in != stand_in:
-                # Without ``siblings``, which would keep everything decoded.
-                held = self._decoded.get(key) or decode(self.encoded(key))
-                found = control_pb2.KeyContents(
+            entry, stand_in = self._listed.get(key), stands_in(key)
+            if entry is None or entry.stand_in != stand_in:
+                # Bypass ``siblings``, which would cache every decoded key.
+                siblings = self._decoded.get(key) or decode(self.encoded(key))
+                entry = control_pb2.KeyContents(
                     key=key,
                     owners=ring.preference(key),
-                    versions=[without_value(each) for each in held.distinct()],
+                    versions=[without_value(version) for version in siblings.distinct()],
                     stand_in=stand_in,
                 )
                 if len(self._listed) < LISTED_MAX:
-                    self._listed[key] = found
-            yield found
+                    self._listed[key] = entry
+            yield entry

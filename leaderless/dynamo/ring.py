@@ -1,6 +1,6 @@
 """Consistent hashing: which nodes hold a key, and which serve an operation (Dynamo §4.2, §6.2).
 
-The space of hashes is cut into Q equal partitions, each owned by a node (strategy 3 of §6.2). A
+The hash space is divided into Q equal partitions, each owned by a node (strategy 3 of §6.2). A
 key's preference list begins with the owner of its partition and continues clockwise until it has N
 distinct nodes. With regions it continues until it has N distinct nodes in each region, like
 Cassandra's NetworkTopologyStrategy.
@@ -19,7 +19,7 @@ from replication.errors import InvalidRequest, NoMember, Overloaded
 from replication.protocol import NodeId
 
 HASH_BITS = 64
-POSITIONS_MAX = 16_384  # cached, since every step of an operation asks for its key's
+POSITIONS_MAX = 16_384  # cache size: every step of an operation needs its key's position
 RINGS_MAX = 8  # cached, since all nodes of a simulation share a few
 
 Regions: TypeAlias = tuple[tuple[NodeId, ...], ...]  # the nodes of each region
@@ -54,17 +54,17 @@ def _claim(names: tuple[NodeId, ...], partitions: int) -> tuple[NodeId, ...]:
 
 def preference_list(owners: Sequence[NodeId], first: int, n: int) -> tuple[NodeId, ...]:
     """Return the first ``n`` distinct owners clockwise from partition ``first``, or all of them."""
-    found: dict[NodeId, None] = {}
+    nodes: dict[NodeId, None] = {}
     for step in range(len(owners)):
-        found[owners[(first + step) % len(owners)]] = None
-        if len(found) == n:
+        nodes[owners[(first + step) % len(owners)]] = None
+        if len(nodes) == n:
             break
-    return tuple(found)
+    return tuple(nodes)
 
 
 @dataclass(frozen=True, slots=True)
 class Ring:
-    """The owners of all partitions. A change of members makes another ring."""
+    """The owners of all partitions. A membership change creates a new ring."""
 
     preferences: tuple[tuple[NodeId, ...], ...]  # by partition: its N primaries
     fallbacks: tuple[tuple[NodeId, ...], ...]  # by partition: all other nodes, in order
@@ -92,17 +92,17 @@ class Ring:
 
     def owners(self, key: str) -> tuple[NodeId, ...]:
         """Return the owners of ``key`` and, while its data moves, the next ones."""
-        holding, coming = self.preference(key), self.moving(key)
-        return tuple(dict.fromkeys((*holding, *coming))) if coming else holding
+        old_owners, new_owners = self.preference(key), self.moving(key)
+        return tuple(dict.fromkeys((*old_owners, *new_owners))) if new_owners else old_owners
 
     def beyond(self, key: str) -> tuple[NodeId, ...]:
-        """Return the nodes that may stand in for the owners of ``key``, in order."""
+        """Return the fallback nodes of ``key``, in ring order."""
         return self.fallbacks[self.partition(key)]
 
     def targets(self, key: str) -> "Targets":
         """Return the primaries of ``key``: its owners and, while it moves, the next ones."""
-        holding, coming, owners = self.preference(key), self.moving(key), self.owners(key)
-        joint = (holding, coming) if coming and coming != holding else ()
+        old_owners, new_owners, owners = self.preference(key), self.moving(key), self.owners(key)
+        joint = (old_owners, new_owners) if new_owners and new_owners != old_owners else ()
         return Targets(owners, owners, NOBODY, joint)
 
 
@@ -141,12 +141,14 @@ def _ring_of(owners: tuple[NodeId, ...], n: int, next_owners: tuple[NodeId, ...]
     walks = [preference_list(owners, first, len(owners)) for first in range(len(owners))]
     if not next_owners:
         return Ring(tuple(walk[:n] for walk in walks), tuple(walk[n:] for walk in walks))
-    to_come = tuple(preference_list(next_owners, first, n) for first in range(len(next_owners)))
-    fallbacks = (
-        tuple(node for node in walk[n:] if node not in coming)
-        for walk, coming in zip(walks, to_come, strict=True)
+    next_preferences = tuple(
+        preference_list(next_owners, first, n) for first in range(len(next_owners))
     )
-    return Ring(tuple(walk[:n] for walk in walks), tuple(fallbacks), to_come)
+    fallbacks = (
+        tuple(node for node in walk[n:] if node not in new_owners)
+        for walk, new_owners in zip(walks, next_preferences, strict=True)
+    )
+    return Ring(tuple(walk[:n] for walk in walks), tuple(fallbacks), next_preferences)
 
 
 def reclaim(
@@ -154,21 +156,21 @@ def reclaim(
 ) -> tuple[NodeId, ...]:
     """Return the owners after a node has joined, left, or replaced another.
 
-    Only what must move does. A new node takes its share from those with most, and a leaver's
-    partitions go to those with least (Dynamo §6.2, strategy 3).
+    As few partitions as possible move. A joining node takes them from the nodes that own the most,
+    and those of a leaving node go to the nodes that own the fewest (Dynamo §6.2, strategy 3).
     """
     if joining is not None and leaving is not None:
         return tuple(joining if owner == leaving else owner for owner in owners)
     result = list(owners)
     counts = Counter(owners)
     if joining is not None:
-        shuffled = sorted(range(len(owners)), key=lambda each: position(f"{joining}/{each}"))
+        shuffled = sorted(range(len(owners)), key=lambda index: position(f"{joining}/{index}"))
         for _ in range(len(owners) // (len(counts) + 1)):
             most = max(counts.values())
             partition = next(
-                each
-                for each in shuffled
-                if result[each] != joining and counts[result[each]] == most
+                index
+                for index in shuffled
+                if result[index] != joining and counts[result[index]] == most
             )
             counts[result[partition]] -= 1
             result[partition] = joining
@@ -176,14 +178,16 @@ def reclaim(
         del counts[leaving]
         for partition, owner in enumerate(owners):
             if owner == leaving:
-                heir = min(counts, key=lambda each: (counts[each], position(f"{partition}/{each}")))
-                counts[heir] += 1
-                result[partition] = heir
+                successor = min(
+                    counts, key=lambda node: (counts[node], position(f"{partition}/{node}"))
+                )
+                counts[successor] += 1
+                result[partition] = successor
     return tuple(result)
 
 
 def members_of(state: dynamo_pb2.RingState) -> list[NodeId]:
-    """Return all present and next owners."""
+    """Return all current and next owners."""
     return sorted({*state.owners, *state.next_owners})
 
 
@@ -195,7 +199,7 @@ def change_words(joining: NodeId | None, leaving: NodeId | None) -> str:
 
 
 def under_way(state: dynamo_pb2.RingState) -> Overloaded:
-    """Return the refusal of a second change at the same time."""
+    """Return the error for a ring change requested while another is in progress."""
     return Overloaded(f"another change of the ring is under way at epoch {state.epoch}")
 
 
@@ -204,9 +208,9 @@ def next_ring(
 ) -> dynamo_pb2.RingState:
     """Return the ring that a change begins with. Raises if the change is impossible, or must wait.
 
-    While data moves only one of these nodes may be replaced: if it were dead for good, the change
-    might never end. The old owners stay the same and the new ones fetch everything again, so every
-    quorum still includes an old owner.
+    While data moves, the only change allowed is to replace a member: if one had failed permanently,
+    the first change might never end. The old owners stay the same and the new ones fetch everything
+    again, so every quorum still includes an old owner.
     """
     members = members_of(state)
     replaces = joining is not None and leaving is not None
@@ -221,19 +225,19 @@ def next_ring(
         raise InvalidRequest(
             f"{count} members would be left, expected n = {n} to partitions = {len(state.owners)}"
         )
-    to_own = state.next_owners or state.owners
-    owners = reclaim(to_own, joining, leaving if leaving in to_own else None)
+    future_owners = state.next_owners or state.owners
+    owners = reclaim(future_owners, joining, leaving if leaving in future_owners else None)
     replaced = [*state.replaced] if state.next_owners else []
     if joining is not None and leaving is not None and leaving in state.owners:
         replaced.append(leaving)
-    following = dynamo_pb2.RingState(epoch=state.epoch + 1, replaced=replaced)
+    next_state = dynamo_pb2.RingState(epoch=state.epoch + 1, replaced=replaced)
     if joint:
-        following.owners.extend(state.owners)
-        following.next_owners.extend(owners)
+        next_state.owners.extend(state.owners)
+        next_state.next_owners.extend(owners)
     else:
-        following.owners.extend(owners)
-        following.sources.extend(state.owners)
-    return following
+        next_state.owners.extend(owners)
+        next_state.sources.extend(state.owners)
+    return next_state
 
 
 NOBODY: Final[Mapping[NodeId, NodeId]] = MappingProxyType({})
@@ -241,14 +245,14 @@ NOBODY: Final[Mapping[NodeId, NodeId]] = MappingProxyType({})
 
 @dataclass(slots=True)
 class Targets:
-    """The nodes asked for an operation, primaries first, and which of them are stand-ins.
+    """The nodes asked for an operation, primaries first, and which of them are fallbacks.
 
-    Do not change it after it was made: a frozen class would take twice as long to make.
+    Treat it as immutable. It is not frozen because that would double its construction time.
     """
 
     primaries: tuple[NodeId, ...]
     asked: tuple[NodeId, ...]
-    stand_ins: Mapping[NodeId, NodeId]  # by fallback: the primary it stands in for
+    stand_ins: Mapping[NodeId, NodeId]  # fallback node -> the primary it substitutes for
     joint: tuple[tuple[NodeId, ...], ...] = ()  # while data moves, both sets need a quorum
 
 
@@ -258,12 +262,12 @@ def choose_targets(
     alive: Callable[[NodeId], bool],
     coordinator: NodeId,
 ) -> Targets:
-    """Return the targets of an operation if ``fallbacks`` may stand in, in this order.
+    """Return the targets of an operation, using ``fallbacks`` in order for dead primaries.
 
     A strict quorum has only primaries. A sloppy one (Dynamo §4.6) has the first N healthy nodes of
-    the walk around the ring: each fallback stands in for a dead primary, and keeps the versions for
-    it with a hint. A coordinator that is a fallback takes part itself, since the node that asked it
-    could reach no primary. A dead primary without a stand-in is asked all the same.
+    the walk around the ring: each fallback substitutes for a dead primary, and keeps the versions
+    for it with a hint. A coordinator that is a fallback takes part itself, since the forwarding
+    node could reach no primary. A dead primary without a fallback is asked anyway.
     """
     dead = [primary for primary in primaries if not alive(primary)]
     free = [node for node in fallbacks if node != coordinator and alive(node)]

@@ -1,4 +1,4 @@
-"""The settings of a Dynamo-style cluster, and what a cluster promises with them."""
+"""The settings of a Dynamo-style cluster, and the guarantees that follow from them."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
@@ -12,7 +12,7 @@ from replication.values.versions import Version, Versions
 
 
 class Resolve(StrEnum):
-    """What a read makes of siblings (Dynamo §4.4, §6).
+    """Resolution of siblings on a read (Dynamo §4.4, §6).
 
     In every case the reader's context covers all versions, so its next write of the key ends the
     conflict. With ``lww`` and ``max`` it thereby replaces versions that it has not seen.
@@ -37,11 +37,11 @@ def resolved_of(kind: Resolve, versions: list[Version]) -> tuple[list[Version], 
     if kind is Resolve.UNION:
         lines = {line for version in live for line in version.value.split(b"\n") if line}
         return versions, b"\n".join(sorted(lines))
-    # The dot decides between equals.
+    # The dot breaks ties.
     if kind is Resolve.LWW:
-        chosen = max(versions, key=lambda each: (each.timestamp_ns, *_dot(each)))
+        chosen = max(versions, key=lambda version: (version.timestamp_ns, *_dot(version)))
     else:
-        chosen = max(live, key=lambda each: (each.value, *_dot(each)))
+        chosen = max(live, key=lambda version: (version.value, *_dot(version)))
     return [chosen], None if chosen.tombstone else chosen.value
 
 
@@ -64,7 +64,7 @@ MAY_BE_OFF = ("gossip", "anti_entropy", "retransmit")  # other durations are at 
 
 
 class ReadRepair(StrEnum):
-    """What a coordinator does if replicas answered a read differently."""
+    """Read repair mode, for reads on which the replicas disagree."""
 
     OFF = "off"
     ASYNC = "async"  # replicas get what they lack after the client has its answer
@@ -82,19 +82,19 @@ class Quorum(StrEnum):
     """Which nodes count for a quorum."""
 
     STRICT = "strict"  # primaries, the N nodes that own the key
-    SLOPPY = "sloppy"  # the first N healthy nodes, so others stand in for dead primaries
+    SLOPPY = "sloppy"  # the first N healthy nodes: fallbacks substitute for dead primaries
 
 
 class Hints(StrEnum):
     """Whether and how hints are kept for a primary that has missed a write."""
 
     OFF = "off"
-    BUFFERED = "buffered"  # written to disk now and then: a crash loses the latest
+    BUFFERED = "buffered"  # written to disk periodically: a crash loses the latest
     DURABLE = "durable"
 
 
 class Detection(StrEnum):
-    """How a node decides that a peer is dead."""
+    """The type of failure detector."""
 
     SILENCE = "silence"  # not heard for ``suspect_after``
     PHI = "phi"  # its silence is improbable, given the gaps between its heartbeats
@@ -109,11 +109,11 @@ class CompareAndSet(StrEnum):
 
 
 class Purge(StrEnum):
-    """When a deleted key is forgotten."""
+    """Policy for purging the tombstones of deleted keys."""
 
     NEVER = "never"
     TIME = "time"  # after the grace period, even if an old copy may return
-    AFTER_REPAIR = "after_repair"  # after it, once all members have only the delete
+    AFTER_REPAIR = "after_repair"  # after the grace period, once all members have only the delete
 
 
 class RingChanges(StrEnum):
@@ -123,7 +123,7 @@ class RingChanges(StrEnum):
     EAGER = "eager"  # new owners answer before they have the data
 
 
-@lru_cache(maxsize=8)  # every operation asks
+@lru_cache(maxsize=8)  # called for every operation
 def _parse_regions(text: str) -> Regions:
     return tuple(tuple(group.split()) for group in text.split(",") if group.strip())
 
@@ -132,10 +132,10 @@ def _parse_regions(text: str) -> Regions:
 class DynamoSettings:
     """The settings of a cluster, the same on all nodes.
 
-    A request may ask for another R or W. A suspicion lasts up to six times as long as
-    ``suspicion_multiplier`` says, and less the more nodes share it. Background work stops when a
-    quarter of ``pending_max`` questions are open. The grace period of tombstones and the window of
-    hints are Cassandra's.
+    A request may override R or W. A SWIM suspicion lasts up to six times as long as
+    ``suspicion_multiplier`` says, and less the more nodes confirm it. Background work stops when a
+    quarter of ``pending_max`` requests are pending. The defaults for the tombstone grace period and
+    the hint window are Cassandra's.
     """
 
     n: int = setting(3, "replicas of each key (N)")
@@ -255,7 +255,7 @@ class DynamoSettings:
             yield "quorum is sloppy, expected strict with replicas in each region (per_region)"
 
     def problems(self, members: int) -> Iterator[str]:
-        """Yield what does not fit together, or not with ``members`` nodes."""
+        """Yield an error for each invalid or conflicting setting, given ``members`` nodes."""
         if not 1 <= self.n <= members:
             yield f"n is {self.n}, expected 1 to {members}, the number of members"
         for name, least in (("r", 1), ("w", 1), ("pr", 0), ("pw", 0)):
@@ -269,16 +269,16 @@ class DynamoSettings:
                 f"partitions is {self.partitions}, expected {members}, the number of members, "
                 f"to {PARTITIONS_MAX}"
             )
-        for each in fields(self):
-            name, value = each.name.removesuffix("_ns"), getattr(self, each.name)
-            if isinstance(each.default, StrEnum):
-                words = [*type(each.default)]
-                if value not in words:
-                    yield f"{name} is {value!r}, expected one of {', '.join(words)}"
-            elif each.name in LEAST:
-                if value < LEAST[each.name]:
-                    yield f"{name} is {value}, expected at least {LEAST[each.name]}"
-            elif name != each.name and value is not None and value < MILLISECOND_NS:
+        for field in fields(self):
+            name, value = field.name.removesuffix("_ns"), getattr(self, field.name)
+            if isinstance(field.default, StrEnum):
+                choices = [*type(field.default)]
+                if value not in choices:
+                    yield f"{name} is {value!r}, expected one of {', '.join(choices)}"
+            elif field.name in LEAST:
+                if value < LEAST[field.name]:
+                    yield f"{name} is {value}, expected at least {LEAST[field.name]}"
+            elif name != field.name and value is not None and value < MILLISECOND_NS:
                 if name not in MAY_BE_OFF:
                     yield f"{name} is {value} ns, expected at least 1 ms"
                 elif value:
@@ -318,7 +318,7 @@ class DynamoSettings:
             yield f"hedge_percentile is {self.hedge_percentile}, expected 50 to less than 100"
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings to show in column headers."""
         phrases = [str(self.quorum), Versions(self.versions).summary]
         if self.quorum == Quorum.SLOPPY and (self.pr or self.pw):
             phrases[0] += f" (PR={self.pr} PW={self.pw})"
@@ -327,7 +327,7 @@ class DynamoSettings:
         return phrases
 
     def unused(self) -> dict[str, str]:
-        """Return the settings that others switch off, each with the reason."""
+        """Return the settings that other settings disable, each with the reason."""
         swim = (
             "probe probe_timeout indirect_probes suspicion_multiplier local_health gossip push_pull"
         )
@@ -356,7 +356,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
     # A slow clock lets a later write lose to an earlier one, acknowledged or not. An old copy
     # undoes a purged delete.
     durable = settings.versions.keeps_siblings and settings.purge is not Purge.TIME
-    # If a read shows one sibling, its client's next write replaces the others unseen.
+    # If a read returns one sibling, the client's next write overwrites the others, unread.
     shows_all = settings.versions.keeps_siblings and settings.resolve in _SHOW_ALL
     counted = settings.r + settings.w
     if settings.quorum is Quorum.SLOPPY:
@@ -389,7 +389,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
 
 
 def _sentence(settings: DynamoSettings) -> str:
-    """Return in words what is guaranteed, and what is not."""
+    """Return a one-sentence description of the guarantees and their limits."""
     n, r, w = settings.replicas, settings.r, settings.w
     conflict = _conflict_words(settings)
     overlap, counted = r + w, f"R={r} + W={w}"
@@ -436,18 +436,18 @@ def _conflict_words(settings: DynamoSettings) -> str:
             "of concurrent writes the greatest hybrid clock wins and the others vanish, "
             "acknowledged or not; a write wins over what its writer or its coordinator had read"
         )
-    kept = (
+    description = (
         "concurrent writes are kept as siblings, so no acknowledged write is lost while fewer "
         f"than W={settings.w} disks are"
     )
     if settings.versions == Versions.VERSION_VECTOR:
-        kept += ", but versions that were superseded are kept beside them"
+        description += ", but versions that were superseded are kept beside them"
     if settings.purge == Purge.TIME:
-        kept += (
+        description += (
             ", except that deletes are undone by copies that were away for longer than their grace"
         )
     if settings.resolve not in _SHOW_ALL:
-        kept += (
+        description += (
             f"; a read shows one of them ({settings.resolve}) and its next write buries the others"
         )
-    return kept
+    return description

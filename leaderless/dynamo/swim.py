@@ -1,15 +1,15 @@
-"""SWIM: nodes find out together who is alive, with the refinements of Lifeguard.
+"""SWIM gossip-based failure detection, with the refinements of Lifeguard.
 
 Das, Gupta and Motivala, "SWIM: Scalable Weakly-consistent Infection-style Process Group Membership
 Protocol" (DSN 2002); Dadgar, Phillips and Currey, "Lifeguard: Local Health Awareness for More
 Accurate Failure Detection" (DSN-W 2018). Timeouts and limits are those of hashicorp/memberlist.
 
-In every interval a node probes one other, in an order that is shuffled after each full turn (SWIM
+In every interval a node probes one other, in an order that is shuffled after each full pass (SWIM
 §4.3). If it does not answer, some others are asked to probe it, and if that fails too it is
 suspected. Suspicions spread as gossip. A suspected node that hears of it refutes it with a higher
-incarnation (§4.2); otherwise it is declared dead after a while. Gossip is part of every message,
-and each piece is repeated until probably all nodes have it. Now and then two nodes exchange all
-they know.
+incarnation (§4.2); otherwise it is declared dead after a timeout. Updates are piggybacked on every
+SWIM message, and each is repeated until all nodes probably have it. Periodically two nodes exchange
+their full state (push-pull).
 """
 
 from collections.abc import Iterator
@@ -29,20 +29,20 @@ SUSPICION_MAX_MULTIPLIER: Final = 6
 
 
 def suspicion_timeout_ns(settings: DynamoSettings, members: int, confirmations: int) -> int:
-    """Return how long a suspicion lasts when this many others share it (Lifeguard §IV-B)."""
+    """Return the suspicion timeout after this many confirmations (Lifeguard §IV-B)."""
     shortest = settings.suspicion_multiplier * max(1.0, log10(members)) * settings.probe_ns
     expected = settings.suspicion_multiplier - 2
     if members - 2 < expected:
-        expected = 0  # there are too few nodes to share it
+        expected = 0  # there are too few nodes to confirm it
     if expected < 1:
         return round(shortest)
     longest = SUSPICION_MAX_MULTIPLIER * shortest
-    share = log(confirmations + 1) / log(expected + 1)
-    return round(max(shortest, longest - share * (longest - shortest)))
+    fraction = log(confirmations + 1) / log(expected + 1)
+    return round(max(shortest, longest - fraction * (longest - shortest)))
 
 
 def retransmissions(members: int) -> int:
-    """Return how often a piece of gossip is repeated (SWIM §4.1: a multiple of log n)."""
+    """Return how often a gossip update is repeated (SWIM §4.1: a multiple of log n)."""
     return RETRANSMIT_MULTIPLIER * ceil(log10(members + 1))
 
 
@@ -52,28 +52,28 @@ DEAD: Final = dynamo_pb2.MEMBER_STATE_DEAD
 State: TypeAlias = dynamo_pb2.MemberState.ValueType
 
 NEVER_NS: Final = 1 << 63
-TOLD_MAX: Final = 4_096  # cached: in a large cluster everybody tells nearly the same of all others
+TOLD_MAX: Final = 4_096  # cache size: nodes of a large cluster gossip nearly the same updates
 GOSSIP_FANOUT: Final = 3
 UPDATES_PER_MESSAGE: Final = 30  # memberlist fills a packet of 1,400 bytes
-GREET_ALL_MAX: Final = 50  # a node with more peers greets a few, and gossip does the rest
+GREET_ALL_MAX: Final = 50  # with more peers, a node contacts only a few at startup and gossips
 GREET_SOME: Final = 3  # memberlist joins by a few given seeds
 
 
 @dataclass(frozen=True, slots=True)
 class Transition:
-    """A change in what this node believes of ``node``."""
+    """A change in this node's view of ``node``."""
 
     node: NodeId
     state: State
     before: State
     incarnation: int
     by: NodeId  # the node that suspects, else empty
-    after_ns: int  # how long it had believed ``before``
+    after_ns: int  # time spent in the state ``before``
 
 
 @dataclass(slots=True)
 class _Member:
-    """What is believed of a peer. Those of whom nothing was heard yet share one."""
+    """This node's view of a peer. Peers without any update yet share one instance."""
 
     state: State
     incarnation: int
@@ -88,7 +88,7 @@ class _Probe:
     number: int
     indirect_ns: int  # when to ask others
     end_ns: int
-    asked: int = 0  # others
+    asked: int = 0  # number of nodes asked to probe indirectly
     nacks: int = 0
     acked: bool = False
 
@@ -104,7 +104,7 @@ class _Relay:
 
 
 class Swim:
-    """What one node believes of the others. Times are monotonic nanoseconds.
+    """One node's SWIM state machine. Times are monotonic nanoseconds.
 
     The caller empties ``sends``, ``transitions`` and ``lives``.
     """
@@ -120,7 +120,7 @@ class Swim:
     ) -> None:
         self.name = name
         self.incarnation = 0
-        self.health = 0  # 0: healthy; each point makes this node more patient
+        self.health = 0  # Lifeguard's local health; 0: healthy, more: longer timeouts
         self.sends: list[tuple[NodeId, dynamo_pb2.Gossip]] = []
         self.transitions: list[Transition] = []
         self.lives: list[tuple[NodeId, int]] = []  # incarnations begun here or heard of
@@ -128,7 +128,7 @@ class Swim:
         self._rng = rng
         self._members = dict.fromkeys(peers, _Member(ALIVE, 0, now_ns, {}))
         self._suspects: dict[NodeId, None] = {}
-        self._bury_ns: int | None = NEVER_NS  # when the first suspicion ends; None: to be found
+        self._bury_ns: int | None = NEVER_NS  # earliest suspicion deadline; None: recompute
         self._dead: dict[NodeId, None] = {}
         self._queue: dict[NodeId, tuple[dynamo_pb2.MemberUpdate, int]] = {}
         self._order: list[NodeId] = []
@@ -139,12 +139,12 @@ class Swim:
         self._gossip_due_ns = now_ns
         self._push_pull_due_ns = now_ns + rng.randrange(settings.push_pull_ns)
         self._ticked_ns = now_ns
-        self._due_ns: int | None = None  # for ``wake_at``; None: to be found
+        self._due_ns: int | None = None  # cached for ``wake_at``; None: recompute
 
-    # Beliefs.
+    # Member states.
 
     def state(self, peer: NodeId) -> State:
-        """Return what this node believes of ``peer``; an unknown one counts as alive."""
+        """Return the state of ``peer`` in this node's view; an unknown one counts as alive."""
         member = self._members.get(peer)
         return ALIVE if member is None else member.state
 
@@ -160,7 +160,7 @@ class Swim:
         self._suspects = {peer: None for peer in self._suspects if peer in self._members}
         self._dead = {peer: None for peer in self._dead if peer in self._members}
         self._queue = {
-            node: each for node, each in self._queue.items() if node in self._members
+            node: entry for node, entry in self._queue.items() if node in self._members
         } | ({self.name: self._queue[self.name]} if self.name in self._queue else {})
         self._order = [peer for peer in self._order if peer in self._members]
         if self._probe is not None and self._probe.target not in self._members:
@@ -172,7 +172,7 @@ class Swim:
     # Time.
 
     def tick(self, now_ns: int) -> None:
-        """Do what is due."""
+        """Run the timers that are due."""
         self._due_ns = None
         late_ns = now_ns - self._ticked_ns
         self._ticked_ns = now_ns
@@ -197,7 +197,7 @@ class Swim:
 
     def wake_at(self) -> int:
         """Return when ``tick`` next has something to do."""
-        if self._due_ns is None:  # every turn of a node asks several times
+        if self._due_ns is None:  # cached: called several times per turn of the node
             self._due_ns = self._find_due_ns()
         return self._due_ns
 
@@ -212,7 +212,7 @@ class Swim:
         return min(due_ns, self._first_deadline_ns())
 
     def push_pull(self) -> None:
-        """Exchange everything with one random peer, and sometimes with a dead one.
+        """Exchange the full state with one random peer, and sometimes with a dead one.
 
         Otherwise two halves of a cluster that have declared each other dead would never meet again
         (Cassandra gossips to an unreachable node with the same probability).
@@ -232,7 +232,7 @@ class Swim:
         self.sends += [(peer, everything) for peer in peers]
 
     def _patience(self, duration_ns: int) -> int:
-        # Lifeguard §IV-A: a slow node must not judge others quickly.
+        # Lifeguard §IV-A: a slow node must not be quick to suspect others.
         return duration_ns * (1 + self.health)
 
     def _feel(self, points: int) -> None:
@@ -240,7 +240,7 @@ class Swim:
             self.health = min(HEALTH_MAX, max(0, self.health + points))
 
     def _was_paused(self, late_ns: int) -> None:
-        # This node was stopped and has heard nobody: that must not count against others.
+        # This node was paused and has received nothing: that must not count against others.
         self._probe = None
         self._feel(1)
         for peer in self._suspects:
@@ -272,7 +272,7 @@ class Swim:
             return
         if now_ns >= probe.end_ns:
             self._probe = None
-            # Not even a negative answer came from those asked: the fault may be this node's.
+            # A missing nack from an indirect probe suggests that the fault is this node's.
             missing = probe.asked - probe.nacks
             self._feel(missing if probe.asked else 1)
             member = self._members[probe.target]
@@ -286,9 +286,9 @@ class Swim:
                 self._send(other, dynamo_pb2.Gossip(ping=probe.number, ping_target=probe.target))
 
     def _set_deadline(self, member: _Member) -> None:
-        """Set when a suspicion ends; to be called after every change of it.
+        """Recompute the deadline of a suspicion; call it after every change of the suspicion.
 
-        In a large cluster somebody is always suspected, and every turn asks.
+        The deadline is cached: a large cluster always has a suspect, and every turn reads it.
         """
         # The first suspecter is not a confirmation.
         confirmations, members = len(member.suspecters) - 1, len(self._members) + 1
@@ -314,14 +314,14 @@ class Swim:
     # Messages.
 
     def receive(self, now_ns: int, sender: NodeId, gossip: dynamo_pb2.Gossip) -> None:
-        """Take a message of another node."""
+        """Handle a gossip message from another node."""
         if sender not in self._members:
             return
         self._due_ns = None
         members = self._members
         for update in gossip.updates:
             member = members.get(update.node)
-            # Most of the time everybody is alive, and everybody says so.
+            # Fast path: most updates only repeat that a node is alive.
             if member is None or update.state != ALIVE or update.incarnation > member.incarnation:
                 self._take(now_ns, update)
         if gossip.push:
@@ -331,7 +331,7 @@ class Swim:
         elif gossip.ping:
             self._send(sender, dynamo_pb2.Gossip(ack=gossip.ping))
         elif self._members[sender].state != ALIVE and not gossip.updates:
-            self._send(sender, dynamo_pb2.Gossip())  # tells it that it is suspected
+            self._send(sender, dynamo_pb2.Gossip())  # notifies it that it is suspected
         if gossip.ack:
             self._acknowledged(sender, gossip.ack)
         if gossip.nack and self._probe is not None and gossip.nack == self._probe.number:
@@ -355,7 +355,7 @@ class Swim:
             self._feel(-1)
 
     def _take(self, now_ns: int, update: dynamo_pb2.MemberUpdate) -> None:
-        """Accept an update if it is news (SWIM §4.2)."""
+        """Apply an update if it overrides the known state (SWIM §4.2)."""
         if update.node == self.name:
             if update.state != ALIVE and update.incarnation >= self.incarnation:
                 self._refute(update.incarnation)
@@ -442,25 +442,25 @@ class Swim:
         self.sends.append((peer, message))
 
     def _everything(self, *, push: bool) -> dynamo_pb2.Gossip:
-        told = [_told(self.name, ALIVE, self.incarnation, "")]
+        updates = [_told(self.name, ALIVE, self.incarnation, "")]
         for peer, member in self._members.items():
             by = next(iter(member.suspecters), "")
-            told.append(_told(peer, member.state, member.incarnation, by))
-        message = dynamo_pb2.Gossip.FromString(b"".join(told))
+            updates.append(_told(peer, member.state, member.incarnation, by))
+        message = dynamo_pb2.Gossip.FromString(b"".join(updates))
         message.push = push
         return message
 
     def _some(self, count: int, without: tuple[NodeId, ...]) -> list[NodeId]:
-        there = [
+        candidates = [
             peer
             for peer, member in self._members.items()
             if member.state != DEAD and peer not in without
         ]
-        return self._rng.sample(there, min(count, len(there)))
+        return self._rng.sample(candidates, min(count, len(candidates)))
 
 
 @lru_cache(maxsize=TOLD_MAX)
 def _told(node: NodeId, state: State, incarnation: int, by: NodeId) -> bytes:
-    """Return a ``Gossip`` with one update. Joined, several are one with all of their updates."""
+    """Return a serialized ``Gossip`` with one update; concatenating them merges the updates."""
     update = dynamo_pb2.MemberUpdate(node=node, state=state, incarnation=incarnation, by=by)
     return dynamo_pb2.Gossip(updates=[update]).SerializeToString()

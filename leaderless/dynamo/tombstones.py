@@ -1,11 +1,11 @@
-"""When a deleted key may be forgotten. The Dynamo paper does not say; its successors do.
+"""Tombstone garbage collection. The Dynamo paper omits it; this follows its successors.
 
-A tombstone is a version. It has to stay while any copy of what it replaced may turn up, since a
-replica that has forgotten the delete would take such a copy for new (a zombie). ``purge = "time"``
-forgets it after a grace period, as Cassandra does, and so makes zombies if a replica was away for
-longer. ``"after_repair"`` then also asks all members, and forgets it only if all primaries have
-exactly this tombstone and no node keeps anything of the key for another (Riak asks all primaries;
-Scylla ties its purge to repair).
+A tombstone is a version. It has to stay while any copy of the deleted value may reappear, since a
+replica that has purged it would treat such a copy as new and resurrect the key (a zombie). ``purge
+= "time"`` purges it after a grace period, as Cassandra does, and so creates zombies if a replica
+was down for longer. ``"after_repair"`` then also asks all members, and purges it only if all
+primaries have exactly this tombstone and no node holds a hint or another copy of the key (Riak asks
+all primaries; Scylla ties its purge to repair).
 """
 
 from heapq import heappop, heappush
@@ -23,16 +23,16 @@ from replication.values.versions import Siblings
 
 AGAIN_NS: Final = 500 * MILLISECOND_NS  # until the next attempt
 ASKED_MAX: Final = 64  # keys at a time
-PURGED_MAX: Final = 10_000  # keys that are remembered for a while
+PURGED_MAX: Final = 10_000  # purged keys remembered to detect zombies
 
 
 class Tombstones:
-    """The deleted keys of this node, and when it may forget them."""
+    """Tracks the tombstones of this node and purges them when allowed."""
 
     def __init__(self, node: Node, handoff: Handoff) -> None:
         self._node = node
         self._handoff = handoff
-        self._due: list[tuple[int, str]] = []  # a heap: when grace periods end, and whose
+        self._due: list[tuple[int, str]] = []  # a heap of (end of the grace period, key)
         self._waiting: set[str] = set()  # the keys in it
         self._asked = 0
         self._left: dict[str, None] = {}  # due keys whose first primary is another node
@@ -45,7 +45,7 @@ class Tombstones:
             self._note(now, key)
 
     def ring_changed(self, now: Instant) -> None:
-        """Look again: this node may be the first primary of more keys now."""
+        """Recheck the due keys: this node may be the first primary of more of them now."""
         left, self._left = self._left, {}
         for key in left:
             self._note(now, key)
@@ -55,7 +55,7 @@ class Tombstones:
         return self._due[0][0] if self._due else None
 
     def wake(self, now: Instant) -> None:
-        """Forget what may be forgotten by now, or ask the others about it."""
+        """Purge the tombstones whose grace period has ended, or ask the members to agree."""
         node = self._node
         for key in node.deleted:
             self._note(now, key)
@@ -63,25 +63,25 @@ class Tombstones:
         while self._due and self._due[0][0] <= now.monotonic_ns:
             _, key = heappop(self._due)
             self._waiting.discard(key)
-            held = node.replica.siblings(key)
-            if not held.is_deleted():
+            siblings = node.replica.siblings(key)
+            if not siblings.is_deleted():
                 continue  # It was written again.
-            if self._left_ns(now, held):
+            if self._left_ns(now, siblings):
                 self._note(now, key)  # And deleted again, with a new grace period.
             elif node.settings.purge is Purge.TIME:
-                self._purge(key, held)
+                self._purge(key, siblings)
             elif node.ring.preference(key)[0] == node.name:
                 self._ask(now, key)
             else:
                 self._left[key] = None
 
     def _note(self, now: Instant, key: str) -> None:
-        held = self._node.replica.siblings(key)
-        if key not in self._waiting and held.is_deleted():
-            self._wait(now.monotonic_ns + self._left_ns(now, held), key)
+        siblings = self._node.replica.siblings(key)
+        if key not in self._waiting and siblings.is_deleted():
+            self._wait(now.monotonic_ns + self._left_ns(now, siblings), key)
 
     def _left_ns(self, now: Instant, held: Siblings) -> int:
-        """Return what is left of the grace period of a deleted key.
+        """Return the remaining grace period of a deleted key.
 
         It counts from the time of the delete itself. A copy from another replica is no younger, so
         replicas do not keep a tombstone alive for each other.
@@ -105,7 +105,7 @@ class Tombstones:
         self._left.pop(key, None)
         node.forget(key, node.replica)
 
-    # After repair: the key's first primary asks.
+    # ``purge = "after_repair"``: the key's first primary collects the members' agreement.
 
     def _ask(self, now: Instant, key: str) -> None:
         node = self._node
@@ -124,7 +124,7 @@ class Tombstones:
         self._decide(now, number, pending)
 
     def asked(self, now: Instant, sender: NodeId, question: dynamo_pb2.Purge) -> None:
-        """Answer whether this node may forget the key, or forget it."""
+        """Reply whether this node agrees to purge the key, or purge it if that is decided."""
         node = self._node
         if question.decided:
             if digest_of(node.replica.encoded(question.key)) == question.digest:
@@ -142,7 +142,7 @@ class Tombstones:
         return key not in node.replica and key not in node.stand_ins
 
     def answered(self, now: Instant, sender: NodeId, answer: dynamo_pb2.Purged) -> None:
-        """Take a member's answer; when all agree, all forget the key."""
+        """Handle a member's reply; when all agree, all primaries purge the key."""
         pending = self._node.pending.get(answer.number)
         if not isinstance(pending, PendingPurge) or sender not in pending.waiting:
             return
@@ -170,7 +170,7 @@ class Tombstones:
         self._purge(pending.key, node.replica.siblings(pending.key))
 
     def unanswered(self, now: Instant, pending: PendingPurge) -> None:
-        """Ask again later: a node was away, or has something else."""
+        """Retry later: a member did not answer, or did not agree."""
         self._asked -= 1
         if pending.key not in self._waiting:
             self._wait(now.monotonic_ns + AGAIN_NS, pending.key)

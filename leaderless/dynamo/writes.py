@@ -1,4 +1,4 @@
-"""Writes: stored here first, then sent to the other replicas; W copies make the reply."""
+"""Quorum writes: store locally, send to the other replicas, reply after W acknowledgements."""
 
 from leaderless.dynamo.hints import Handoff
 from leaderless.dynamo.node import Node
@@ -77,12 +77,12 @@ class Writes:
     def settle(
         self, now: Instant, origin: Origin, write: ChosenWrite, wanted: Need, deadline_ns: int
     ) -> None:
-        """Bring what Paxos has chosen to where plain reads look for it, and answer then.
+        """Replicate a value chosen by Paxos so that plain reads see it, then answer.
 
         This node has it already. Cassandra's commit has a consistency level and hints, too.
         """
         targets = self._node.ring.targets(write.key)
-        dead = [each for each in targets.asked if not self._node.alive(each)]
+        dead = [replica for replica in targets.asked if not self._node.alive(replica)]
         pending = PendingWrite(origin, wanted, targets, write, dead)
         self._send(now, pending, encode(write.siblings), deadline_ns)
 
@@ -100,23 +100,23 @@ class Writes:
                 if replica in targets.stand_ins:
                     stores[-1].hint_for = targets.stand_ins[replica]
         for replica in pending.hinted:
-            # It is sent the write all the same, since it may be alive.
+            # It is sent the write anyway, since it may be alive.
             self._handoff.remember(now, replica, pending.write.key)
         # Counted at once: no answer overtakes this node's own write (see ``Outbox``).
         self.stored(node.name, number, pending)
 
     def stored(self, replica: NodeId, number: int, pending: PendingWrite) -> None:
-        """Take an acknowledgement: the write is durable at ``replica``."""
+        """Handle an acknowledgement: the write is durable at ``replica``."""
         if pending.add(replica):
             self._reply(pending)
         if pending.complete():
             self._node.pending.remove(number)
 
     def expire(self, now: Instant, pending: PendingWrite) -> None:
-        """Stop waiting.
+        """Time out a write.
 
-        Replicas that have not acknowledged get a hint, even after an error: that only says that
-        replicas may hold the write. Cassandra does the same after a timeout.
+        Replicas that have not acknowledged get a hint, even if the client gets an error, which only
+        means that replicas may hold the write. Cassandra does the same after a timeout.
         """
         self._node.counters["writes_incomplete"] += 1
         # If it was purged or moved away since, there is nothing to send.
@@ -124,35 +124,35 @@ class Writes:
             for primary in pending.missed():
                 self._handoff.remember(now, primary, pending.write.key)
         if not pending.replied:
-            late = QuorumTimeout(
+            timeout = QuorumTimeout(
                 len(pending.need.counted(pending.acknowledged)), pending.need.replicas
             )
-            self._node.fail(pending.origin, late)
+            self._node.fail(pending.origin, timeout)
 
     def _accept(self, now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
         """Return the write of ``body`` with its dot. Nothing is stored yet.
 
         A retry is recognised by its write id while its version is still here, and keeps its dot. If
-        that was replaced, or if the first attempt reached only other replicas, the retry is a write
-        of its own with a second dot. The first one's version stays as its sibling, and readers are
-        shown one of the two.
+        that was replaced, or if the first attempt reached only other replicas, the retry is a
+        separate write with a second dot. The first one's version stays as its sibling, and readers
+        are shown one of the two.
         """
         node = self._node
         context = decode_context(body.key, body.context)
         replica = node.stand_ins if stand_in else node.replica
-        held = replica.siblings(body.key)
+        stored = replica.siblings(body.key)
         if isinstance(body, storage_pb2.PutRequest) and body.update:
             size = len(replica.encoded(body.key))
-            return self._accept_update(now, body, held, context, size)
-        version = held.holding(body.write_id) if held.versions else None
+            return self._accept_update(now, body, stored, context, size)
+        version = stored.holding(body.write_id) if stored.versions else None
         if version is not None:
             node.counters["writes_recognised"] += 1
         else:
-            self._require_room(body.key, held, context)
-            version = self._new_version(now, body, held, context)
+            self._require_room(body.key, stored, context)
+            version = self._new_version(now, body, stored, context)
         dot = (version.dot.actor, version.dot.counter)
         is_delete = isinstance(body, storage_pb2.DeleteRequest)
-        write, seen = node.versioning.accept(held, version, context)
+        write, seen = node.versioning.accept(stored, version, context)
         return AcceptedWrite(body.key, dot, write, seen, is_delete)
 
     def _accept_update(
@@ -163,7 +163,7 @@ class Writes:
         context: VersionVector,
         size: int,
     ) -> AcceptedWrite:
-        """Return the version that an update makes of the present ones (``counters_and_sets``)."""
+        """Return the write for a counter or set update (see ``counters_and_sets``)."""
         node = self._node
         assert node.settings.versions is Versions.DVV, "updates are refused before (``promises``)"
         counters_and_sets.require_form(body)
@@ -207,7 +207,7 @@ class Writes:
         if settings.versions is Versions.HLC:
             read_ns = max(read_ns, context_timestamp_ns(body.context))
         timestamp_ns = self._node.versioning.timestamp_ns(now.wall_ns, read_ns)
-        # It decides nothing here, but reads may resolve by it, and deletes have a grace period.
+        # Sibling versioning needs no timestamp, but ``resolve = "lww"`` and tombstone purging do.
         is_delete = (
             isinstance(body, storage_pb2.DeleteRequest) or body.update == storage_pb2.UPDATE_REMOVE
         )
@@ -224,7 +224,7 @@ class Writes:
                 write.answer.served.CopyFrom(served)
             self._node.answer(pending.origin, write.answer)
             return
-        # The key's present vector covers more than the writer has read.
+        # Return the writer's context: the key's current vector covers more than it has read.
         hybrid = self._node.settings.versions is Versions.HLC
         newest_ns = write.siblings.newest_ns() if hybrid else 0
         context = encode_context(write.key, write.seen, newest_ns)

@@ -1,7 +1,7 @@
 """The command line, with one file per group of commands.
 
 ``edge`` turns errors into one-line messages. Exit codes: 0 all expectations met, 1 violated, 2
-usage, 3 unknown or inconclusive, 4 the run itself broke, 130 interrupted (after healing).
+usage, 3 unknown or inconclusive, 4 the run itself failed, 130 interrupted (after healing).
 """
 
 import os
@@ -79,9 +79,9 @@ class LazyGroup(Edge, click.Group):
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
         """See click; for an unknown command, suggest a similar one."""
-        meant = get_close_matches(args[0], COMMANDS, n=1)
-        if args[0] not in COMMANDS and meant:
-            ctx.fail(f"No such command '{args[0]}'. Did you mean '{meant[0]}'?")
+        suggestions = get_close_matches(args[0], COMMANDS, n=1)
+        if args[0] not in COMMANDS and suggestions:
+            ctx.fail(f"No such command '{args[0]}'. Did you mean '{suggestions[0]}'?")
         return super().resolve_command(ctx, args)
 
 
@@ -92,19 +92,19 @@ class LazyGroup(Edge, click.Group):
 )
 @click.version_option(package_name="replication")
 def main() -> None:
-    """Leader-based and leaderless replication side by side: same work, same faults, measured."""
+    """Compare leader-based and leaderless replication. Same workload, same faults, measured."""
     sys.path.append(os.getcwd())  # finds a user's own backend, like `python -m`
 
 
 SIMULATING = (["simulate"], ["fuzz"], ["lab"], ["decide"])
-HASH_SEED = "6640"  # that of Dask's workers
+HASH_SEED = "6640"  # the same as Dask's workers use
 
 
 def run() -> None:
-    """Run the command ``replication``.
+    """Entry point of the ``replication`` command.
 
-    A simulation must depend only on its seed, even if a core iterates over a set. Python shuffles
-    sets anew in each process, unless told not to.
+    A simulation must depend only on its seed, even if a core iterates over a set. Python randomizes
+    hashes per process, so commands that simulate re-execute with a fixed PYTHONHASHSEED.
     """
     if sys.argv[1:2] in SIMULATING and os.environ.get("PYTHONHASHSEED") != HASH_SEED:
         environment = {**os.environ, "PYTHONHASHSEED": HASH_SEED}

@@ -39,7 +39,7 @@ _WIDTH = 96
 )
 @click.option(
     "--level",
-    type=click.Choice([*reversed(LEVELS), *(each.option for each in reversed(ISOLATION_LEVELS))]),
+    type=click.Choice([*reversed(LEVELS), *(level.option for level in reversed(ISOLATION_LEVELS))]),
     metavar="NAME",
     help="What was promised: linearizable, sequential, causal, session-guarantees or "
     "equal-in-the-end; for transactions an isolation level, such as snapshot-isolation.",
@@ -60,8 +60,8 @@ def check_command(
     """Check a run again, or a history file from any tool.
 
     A run gets every check. A file is checked for linearizability, its transactions for their
-    isolation level. It may be CSV or JSON lines with one operation each, a file or a folder of
-    Jepsen's, a log of Porcupine's, or our history.jsonl; "-" is standard input.
+    isolation level. It may be CSV or JSON lines with one operation each, a Jepsen history or its
+    folder, a Porcupine log, or this tool's history.jsonl; "-" is standard input.
 
     \b
     $ replication check runs/latest
@@ -96,7 +96,7 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
     findings = api.check_run(find_one(runs, target))
     if output == "json":
         sides = {
-            name: {check: asdict(each) for check, each in side.findings.items()}
+            name: {check: asdict(finding) for check, finding in side.findings.items()}
             for name, side in findings.sides.items()
         }
         record = {"verdict": findings.verdict, "again": findings.again, "sides": sides}
@@ -106,9 +106,9 @@ def _check_run(target: str, runs: Path, output: str) -> NoReturn:
             for finding in side.findings.values():
                 for line in _finding_lines(f"{name}  ", finding):
                     click.echo(line)
-        kept = "; ".join(Head(*each).kept for each in findings.sides.items())
-        click.echo(f"verdict: {findings.verdict.value} ({kept})")
-    problems = [each for side in findings.sides.values() for each in side.problems]
+        guarantees = "; ".join(Head(*entry).kept for entry in findings.sides.items())
+        click.echo(f"verdict: {findings.verdict.value} ({guarantees})")
+    problems = [problem for side in findings.sides.values() for problem in side.problems]
     interrupted = any(side.interrupted for side in findings.sides.values())
     raise SystemExit(int(exit_code(findings.verdict, problems, interrupted)))
 
@@ -117,32 +117,33 @@ def _finding_lines(side: str, finding: Finding) -> list[str]:
     from replication.report.formats import SYMBOLS, sentence, verdict_mark
 
     mark = verdict_mark(finding.verdict, finding.promised)
-    found = [f"{mark}  {side}{finding.title}: {sentence(finding.summary)}"]
+    lines = [f"{mark}  {side}{finding.title}: {sentence(finding.summary)}"]
     parts = [f"{amount:,} {name}" for name, amount in finding.coverage.by_kind.items()]
     parts += [f"{amount:,} {name}" for name, amount in finding.coverage.by_outcome.items()]
     if parts:
-        found.append(f"   judged: {', '.join(parts)}")
+        lines.append(f"   judged: {', '.join(parts)}")
     if isinstance(finding, TransactionFinding | ObjectFinding) and len(finding.levels) > 1:
-        rungs = (
-            f"{SYMBOLS[held]} {name.replace('-', ' ')}" for name, held in finding.levels.items()
+        levels = (
+            f"{SYMBOLS[verdict]} {name.replace('-', ' ')}"
+            for name, verdict in finding.levels.items()
         )
-        found.append(f"   {' '.join(rungs)}")
-    notes = (each for each in finding.coverage.notes if each != finding.summary)
-    found += [f"   note: {sentence(note)}" for note in notes]
+        lines.append(f"   {' '.join(levels)}")
+    notes = (note for note in finding.coverage.notes if note != finding.summary)
+    lines += [f"   note: {sentence(note)}" for note in notes]
     for number, witness in enumerate(finding.witnesses, 1):
-        told = " ".join([witness.words, *witness.causes[:2]])
-        if told.rstrip(".") != finding.summary:
-            found.append(f"   {number}. {sentence(told)}")
+        description = " ".join([witness.words, *witness.causes[:2]])
+        if description.rstrip(".") != finding.summary:
+            lines.append(f"   {number}. {sentence(description)}")
     hidden = finding.violations - len(finding.witnesses)
     if finding.witnesses and hidden > 0:
-        found.append(f"   and {hidden:,} more")
-    return found
+        lines.append(f"   and {hidden:,} more")
+    return lines
 
 
 @click.command("checks")
 @format_option("text", "json")
 def checks_command(output: str) -> None:
-    """List the checks, what each finds, and its source.
+    """List the checks, what each detects, and its source.
 
     \b
     $ replication checks
@@ -151,8 +152,8 @@ def checks_command(output: str) -> None:
 
     if output == "json":
         rows = [
-            {"name": each.name, "title": each.title, "finds": each.finds, "source": each.source}
-            for each in CHECKS
+            {"name": check.name, "title": check.title, "finds": check.finds, "source": check.source}
+            for check in CHECKS
         ]
         click.echo(json.dumps(rows, indent=2, ensure_ascii=False))
         return
@@ -175,7 +176,7 @@ def checks_command(output: str) -> None:
 )
 @runs_option
 def export_command(run: str, side: str, form: str, runs: Path) -> None:
-    """Print the history of one side of a run, for another tool.
+    """Export the history of one side of a run for another tool.
 
     \b
     $ replication export latest --side leader --as edn > history.edn
@@ -198,9 +199,9 @@ def explain_command(
 ) -> None:
     """Explain a violation, step by step and with its causes.
 
-    By default the first violation, otherwise the Nth. Broken promises come first, then the others
-    in order of time. It reads the same history files as `check`. A simulated run is run again, and
-    its page then begins with the steps that led there.
+    By default the first violation, otherwise the Nth. Violated guarantees come first, then the
+    other anomalies in order of time. It reads the same history files as `check`. A simulated run is
+    replayed, and its report then begins with the steps that led to the violation.
 
     \b
     $ replication explain
@@ -214,27 +215,27 @@ def explain_command(
         from replication.exchange.reading import judge_file
 
         finding = readable(judge_file(Path(target), model=model, initial=initial))
-        stories = [_file_story(finding, witness) for witness in finding.witnesses]
+        explanations = [_file_story(finding, witness) for witness in finding.witnesses]
     else:
         from replication.report.run_directory import find_one, read_findings
 
         refuse_model_of_run(model, initial)
-        found = _violations(readable(read_findings(find_one(runs, target))))
-        stories = [_run_story(*each) for each in found]
-    if not stories:
+        violations = _violations(readable(read_findings(find_one(runs, target))))
+        explanations = [_run_story(*violation) for violation in violations]
+    if not explanations:
         click.echo("no violation was found")
         return
-    if number > len(stories):
-        raise ConfigError([f"there is no violation {number}: {len(stories)} have a story"])
-    click.echo(f"violation {number} of {len(stories)}, ", nl=False)
-    for line in stories[number - 1]:
+    if number > len(explanations):
+        raise ConfigError([f"there is no violation {number}: {len(explanations)} have a story"])
+    click.echo(f"violation {number} of {len(explanations)}, ", nl=False)
+    for line in explanations[number - 1]:
         click.echo(line)
-    if not is_source(target) and (page := _page(runs, target, found[number - 1][3])):
+    if not is_source(target) and (page := _page(runs, target, violations[number - 1][3])):
         click.echo(f"\nPage:  {page}")
 
 
 def _page(runs: Path, run: str, witness: Witness) -> Path | None:
-    """Return the page of a simulated run, which begins with the steps that led to the violation."""
+    """Return the report of a simulated run, with the steps that led to the violation first."""
     from replication.report.run_directory import find_one, read_findings
     from replication.retrace import retrace
 
@@ -243,25 +244,25 @@ def _page(runs: Path, run: str, witness: Witness) -> Path | None:
 
 
 def _violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding, Witness]]:
-    """Return every witness, of broken promises first, then in order of time.
+    """Return every witness: those of violated guarantees first, then in order of time.
 
     A violation that several checks found in the same operations is returned once.
     """
-    found = [
+    violations = [
         (name, side, finding, witness)
         for name, side in findings.sides.items()
         for finding in side.findings.values()
         for witness in finding.witnesses
     ]
-    found.sort(key=lambda each: (not each[2].promised, each[3].at_ns or 0))
-    told: set[tuple[str, tuple[int, ...]]] = set()
-    kept = []
-    for each in found:
-        proof = each[0], tuple(sorted(each[3].operations))
-        if proof not in told or not proof[1]:
-            told.add(proof)
-            kept.append(each)
-    return kept
+    violations.sort(key=lambda violation: (not violation[2].promised, violation[3].at_ns or 0))
+    seen: set[tuple[str, tuple[int, ...]]] = set()
+    unique = []
+    for violation in violations:
+        proof = violation[0], tuple(sorted(violation[3].operations))
+        if proof not in seen or not proof[1]:
+            seen.add(proof)
+            unique.append(violation)
+    return unique
 
 
 def _run_story(name: str, side: SideFindings, finding: Finding, witness: Witness) -> Iterator[str]:

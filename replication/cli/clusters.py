@@ -1,4 +1,4 @@
-"""Clusters to try by hand: ``up``, ``down`` and ``status``; also ``node``, which launchers use."""
+"""Manually operated clusters: ``up``, ``down`` and ``status``; also ``node``, for launchers."""
 
 import asyncio
 import json
@@ -25,8 +25,8 @@ if TYPE_CHECKING:
     from replication.v1.control_pb2 import NodeStatus, StatusResponse
 
 UP = "up"
-NODES, DATABASE_NODES = 5, 3  # of a cluster, unless told otherwise
-SLOW_NS = 5_000_000_000  # a failover that a user wonders about
+NODES, DATABASE_NODES = 5, 3  # default cluster sizes
+SLOW_NS = 5_000_000_000  # ``up`` warns if a failover may take longer
 WATCH_SECONDS = 0.2  # between updates
 WATCH_TIMEOUT_S = 0.3  # then a node counts as not answering
 NAME, NAME_WORDS = r"[A-Za-z0-9_][A-Za-z0-9._-]*", "letters, digits, dots, - and _"
@@ -34,11 +34,11 @@ NAME, NAME_WORDS = r"[A-Za-z0-9_][A-Za-z0-9._-]*", "letters, digits, dots, - and
 
 def find_cluster(runs: Path, name: str | None) -> "Detached":
     """Return the cluster of this name, or the only one that is up; raise ConfigError otherwise."""
-    found = find_clusters(runs, name)
-    if len(found) > 1:
-        names = ", ".join(state.name for state in found)
+    clusters = find_clusters(runs, name)
+    if len(clusters) > 1:
+        names = ", ".join(state.name for state in clusters)
         raise ConfigError([f"several clusters are up: {names}; say which, by name"])
-    return found[0]
+    return clusters[0]
 
 
 def find_clusters(runs: Path, name: str | None) -> "list[Detached]":
@@ -46,11 +46,11 @@ def find_clusters(runs: Path, name: str | None) -> "list[Detached]":
     alive = alive_clusters(runs)
     if not alive:
         raise ConfigError([f"no cluster is up in {runs / UP}; start one: replication up raft"])
-    found = [state for state in alive if name in (None, state.name)]
-    if not found:
+    matching = [state for state in alive if name in (None, state.name)]
+    if not matching:
         names = ", ".join(state.name for state in alive)
         raise ConfigError([f"no cluster {name!r} is up; there is {names}"])
-    return found
+    return matching
 
 
 def alive_clusters(runs: Path) -> "list[Detached]":
@@ -89,12 +89,12 @@ def up_command(
     """Start a cluster of BACKEND and keep it running.
 
     BACKEND is one of `replication systems`, a model, or module:attribute. Its data stay in
-    runs/up/NAME for the next start, which takes the nodes and settings from there unless they are
-    given. A node whose data are damaged stays down, and you are told how to replace its disk; the
-    others serve if they are enough.
+    runs/up/NAME for the next start, which reuses the number of nodes and the settings unless they
+    are given. A node whose data are corrupt stays down, and the command prints how to replace its
+    disk; the others serve if there are enough of them.
 
-    A real database begins empty, and its data go with `replication down`. Any program of this
-    machine can use it: the first address leads to whichever node is the leader.
+    A real database starts empty, and `replication down` deletes its data. Any program on this
+    machine can use it: the first address is a proxy to the current leader.
 
     \b
     $ replication up dynamo --set w=1 --set r=1
@@ -112,20 +112,22 @@ def up_command(
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
 
-    found = load_backend(backend)
-    name = name or found.name.replace(":", "-")
-    if found.system is not None:
-        raise ConfigError([f"up: {found.title} is a program, expected one of ours or a database"])
+    definition = load_backend(backend)
+    name = name or definition.name.replace(":", "-")
+    if definition.system is not None:
+        raise ConfigError(
+            [f"up: {definition.title} is a program, expected one of ours or a database"]
+        )
     if not re.fullmatch(NAME, name):  # it becomes the name of a folder
         raise ConfigError([f'up: --name: "{name}" is no name, expected {NAME_WORDS}'])
     folder = runs / UP / name
-    if found.engine is not None:
+    if definition.engine is not None:
         if sync != "always":
             raise ConfigError(["up: --sync is for our own systems"])
-        _up_database(found, name, nodes or DATABASE_NODES, overrides, folder)
+        _up_database(definition, name, nodes or DATABASE_NODES, overrides, folder)
         return
-    nodes, settings = _as_before(found, backend_path(backend), folder, nodes, overrides)
-    promises = found.promises(settings, nodes)
+    nodes, settings = _as_before(definition, backend_path(backend), folder, nodes, overrides)
+    promises = definition.promises(settings, nodes)
     if promises.election and folder.exists() and promises.election.failover_ns > SLOW_NS:
         seconds = promises.election.failover_ns / 1e9
         click.echo(f"{name} was up before: it takes up to {seconds:g} s to replace its leader.")
@@ -134,7 +136,7 @@ def up_command(
         ClusterSpec(
             nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
             backend=BackendChoice(backend, backend_path(backend), settings),
-            family=found.family,
+            family=definition.family,
             folder=folder,
             sync=sync,
         ),
@@ -154,9 +156,9 @@ def _up_database(
     from replication.engines import by_hand
     from replication.plan.load import apply_overrides
 
-    chosen, unfit = apply_overrides({}, overrides)
-    if unfit:
-        raise ConfigError([f"up: {problem}" for problem in unfit])
+    chosen, errors = apply_overrides({}, overrides)
+    if errors:
+        raise ConfigError([f"up: {problem}" for problem in errors])
     state = by_hand.up(name, backend.name, nodes, chosen, folder)
     click.echo(f"{name} is up: {nodes} nodes")
     click.echo(f"leader  {state.url}")
@@ -174,20 +176,20 @@ def _as_before(
     from replication.plan.problems import Problems
     from replication.plan.settings import read_settings, setting_names
 
-    before = read_spec(folder) if (folder / SPEC_FILE).exists() else None
-    if before is not None and before.backend.path != path:
-        before = None  # refused when it starts
-    nodes = nodes or (len(before.nodes) if before else NODES)
+    stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
+    if stored is not None and stored.backend.path != path:
+        stored = None  # a different backend: refused at startup
+    nodes = nodes or (len(stored.nodes) if stored else NODES)
     problems = Problems("up")
-    chosen, unfit = apply_overrides({}, overrides)
-    for problem in unfit:
+    chosen, errors = apply_overrides({}, overrides)
+    for problem in errors:
         problems.add_sentence((), problem)
-    settings = read_settings(backend, chosen, (backend.name,), None if before else nodes, problems)
+    settings = read_settings(backend, chosen, (backend.name,), None if stored else nodes, problems)
     problems.raise_if_any()
-    if before is not None:
+    if stored is not None:
         names = setting_names(backend.settings_type)
         given = {names[key]: getattr(settings, names[key]) for key in chosen}
-        settings = build_settings(backend, asdict(before.backend.settings) | given, nodes)
+        settings = build_settings(backend, asdict(stored.backend.settings) | given, nodes)
     return nodes, settings
 
 
@@ -208,8 +210,8 @@ def down_command(name: str | None, everything: bool, runs: Path) -> None:
 
     states = list_states(runs / UP) if everything else [find_cluster(runs, name)]
     for state in states:
-        words = "is down" if down(state) else "was gone already"
-        click.echo(f"{state.name} {words}")
+        outcome = "is down" if down(state) else "was gone already"
+        click.echo(f"{state.name} {outcome}")
 
 
 @click.command("status")
@@ -218,7 +220,7 @@ def down_command(name: str | None, everything: bool, runs: Path) -> None:
 @runs_option
 @format_option("text", "json")
 def status_command(name: str | None, watch: bool, runs: Path, output: str) -> None:
-    """Show how each node of a cluster sees it.
+    """Show each node's view of a cluster.
 
     Without NAME, all clusters that are up.
 
@@ -268,7 +270,7 @@ async def _told_by_keeper(state: "Detached") -> "dict[str, StatusResponse]":
 
     try:
         return await asyncio.to_thread(by_hand.statuses, state)
-    except NodeFailed:  # it has ended a moment ago
+    except NodeFailed:  # the cluster daemon has just exited
         return {}
 
 
@@ -277,20 +279,20 @@ async def _show_always(runs: Path, name: str | None) -> None:
     from rich.console import Group
     from rich.live import Live
 
-    async with aclosing(watch(runs, name)) as looks:
+    async with aclosing(watch(runs, name)) as updates:
         with Live(auto_refresh=False) as live:
-            async for found in looks:
+            async for clusters in updates:
                 parts: list[Table | str] = []
-                for state, statuses in found:
+                for state, statuses in clusters:
                     parts += [state.name, _table(state, statuses)]
-                nothing = "no cluster is up" if name is None else f"{name} is not up"
-                live.update(Group(*(parts or [nothing])), refresh=True)
+                placeholder = "no cluster is up" if name is None else f"{name} is not up"
+                live.update(Group(*(parts or [placeholder])), refresh=True)
 
 
 async def watch(
     runs: Path, name: str | None
 ) -> "AsyncGenerator[list[tuple[Detached, dict[str, StatusResponse]]]]":
-    """Yield, again and again, the clusters that are up and the answers of their nodes."""
+    """Poll the clusters that are up, and yield each with the statuses of its nodes."""
     from replication.cluster.control import Control
 
     controls: dict[str, Control] = {}  # by secret, since a restarted cluster has a new one
@@ -299,11 +301,11 @@ async def watch(
         if state.url:
             return await _told_by_keeper(state)
         control = controls.setdefault(state.secret, Control(state.endpoints, state.secret))
-        found = await control.statuses(state.endpoints, WATCH_TIMEOUT_S)
+        statuses = await control.statuses(state.endpoints, WATCH_TIMEOUT_S)
         # A fresh connection finds a restarted node at once.
-        for node in state.endpoints.keys() - found.keys():
+        for node in state.endpoints.keys() - statuses.keys():
             await control.forget(node)
-        return found
+        return statuses
 
     try:
         while True:

@@ -84,7 +84,7 @@ def compare_command(**options: Any) -> None:
 @click.command("run")
 @click.option(
     "--side",
-    type=click.Choice([each.value for each in Family]),
+    type=click.Choice([family.value for family in Family]),
     help="The side to run; without it, that of --leader or --leaderless.",
 )
 @run_options
@@ -106,18 +106,23 @@ def _run(command: str, families: Sequence[Family], options: dict[str, Any]) -> N
     from replication.engines.requirements import costs, refuse
 
     chosen = choices(command, families, options)
-    for each in chosen:
-        refuse(each.scenario.plan, each.families)  # before any run begins
+    for choice in chosen:
+        refuse(choice.scenario.plan, choice.families)  # before any run begins
     if not options["quiet"]:
-        plans = ((each.scenario.plan, each.families) for each in chosen)
+        plans = ((choice.scenario.plan, choice.families) for choice in chosen)
         for line in dict.fromkeys(line for plan in plans for line in costs(*plan)):
             click.echo(line, err=True)
 
     def run(wave: Sequence[Choice]) -> Iterator[RunFindings]:
-        for each in wave:
-            with progress_line(Console(stderr=True), options["quiet"]) as tell:
+        for choice in wave:
+            with progress_line(Console(stderr=True), options["quiet"]) as on_progress:
                 yield api.run(
-                    each.scenario, each.families, each.seed, options["runs"], tell, each.again
+                    choice.scenario,
+                    choice.families,
+                    choice.seed,
+                    options["runs"],
+                    on_progress,
+                    choice.again,
                 )
 
     run_all(chosen, run, options)
@@ -132,7 +137,7 @@ def print_findings(
 ) -> NoReturn:
     """Print the reports of one or more runs in one of the formats, and exit with their code.
 
-    Several runs are variants of a scenario: one table has them all, and the gravest verdict counts.
+    Several runs are variants of a scenario: one table has them all, and the worst verdict counts.
     As JSON they are a list. ``full`` prints every table of every run.
     """
     from replication.report import variants
@@ -142,22 +147,22 @@ def print_findings(
     from replication.report.terminal import print_answer, print_summary
 
     if output == JSON:
-        documents = [findings_to_json(each) for each in found]
+        documents = [findings_to_json(findings) for findings in found]
         many = len(documents) > 1
         sys.stdout.write(f"[{','.join(documents)}]\n" if many else documents[0])
     elif output == CSV:
         sys.stdout.write(as_csv(found))
     elif output == MARKDOWN:
-        whole = (markdown(summarize(run)) for run in found)
-        sys.stdout.write("\n".join(whole) if full else variants.markdown_table(found))
+        reports = (markdown(summarize(run)) for run in found)
+        sys.stdout.write("\n".join(reports) if full else variants.markdown_table(found))
     else:
         show = print_summary if full else print_answer
-        for each in found if full or len(found) == 1 else ():
-            page = None if each.folder is None else f"{each.folder}/report.html"
-            show(Console(), summarize(each), page)
+        for findings in found if full or len(found) == 1 else ():
+            page = None if findings.folder is None else f"{findings.folder}/report.html"
+            show(Console(), summarize(findings), page)
         if len(found) > 1:
             variants.print_table(Console(), found, comparison)
-    sides = [side for each in found for side in each.sides.values()]
+    sides = [side for findings in found for side in findings.sides.values()]
     problems = [problem for side in sides for problem in side.problems]
     for problem in problems:
         click.echo(f"the run broke: {problem}", err=True)
@@ -166,15 +171,15 @@ def print_findings(
     raise SystemExit(int(exit_code(verdict, problems, interrupted)))
 
 
-RUNS_MAX = 200  # with a folder each, and a place on one page
+RUNS_MAX = 200  # each needs a folder and a place on the comparison page
 
 
 def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -> list[Choice]:
-    """Return the runs that a command line asks for; ConfigError before any of them begins."""
+    """Return the runs that a command line asks for, or raise ConfigError before any begins."""
     from replication import api
 
-    parted = [override.partition("=") for override in options["overrides"]]
-    values = {path: split(text) for path, _, text in parted}
+    assignments = [override.partition("=") for override in options["overrides"]]
+    values = {path: split(text) for path, _, text in assignments}
     for family in Family:
         if options[family]:
             values[f"cluster.{family}"] = options[family].split(",")
@@ -187,14 +192,14 @@ def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -
         seeds = [seed]
     _want_few(prod(map(len, values.values())) * len(seeds or [0]))
     variants = sweeps.variants(api.load_scenario, options["scenario"], (), values, families)
-    found = sweeps.choices(command, families, variants, seeds)
+    runs = sweeps.choices(command, families, variants, seeds)
     if options.get("control"):
-        controls = sweeps.controls(api.load_scenario, found)
+        controls = sweeps.controls(api.load_scenario, runs)
         if not controls:
             click.echo("--control has no effect: this scenario injects no fault", err=True)
-        found += controls
-    _want_few(len(found))
-    return found
+        runs += controls
+    _want_few(len(runs))
+    return runs
 
 
 def _want_few(runs: int) -> None:
@@ -225,21 +230,21 @@ def run_all(
     run: Callable[[Sequence[Choice]], Iterator[RunFindings]],
     options: dict[str, Any],
 ) -> NoReturn:
-    """Do the runs, write the page that compares them, print the results, and exit."""
+    """Execute the runs, write the comparison page, print the results, and exit."""
     from replication import api
     from replication.report.run_directory import write_comparison
 
     warn_of_unused_settings([choice.scenario for choice in chosen])
-    found: dict[tuple[int, int, bool], RunFindings] = {}
+    results: dict[tuple[int, int, bool], RunFindings] = {}
     interrupted = False
     try:
         for choice, findings in sweeps.run_each(api.load_scenario, chosen, run):
-            found[choice.variant, choice.seed, findings.control] = findings
+            results[choice.variant, choice.seed, findings.control] = findings
     except KeyboardInterrupt:
-        if not found:
+        if not results:
             raise
         interrupted = True
-    ordered = [found[place] for place in sorted(found)]
+    ordered = [results[key] for key in sorted(results)]
     page = write_comparison(options["runs"], ordered) if len(ordered) > 1 else None
     print_findings(ordered, options["output"], options["full"], page, interrupted)
 
@@ -254,7 +259,7 @@ def warn_of_unused_settings(scenarios: Sequence[Scenario]) -> None:
 
 @contextmanager
 def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress], None]]:
-    """Yield a function for progress: a live line in a terminal, otherwise a line per stage."""
+    """Yield a progress callback: a live line in a terminal, otherwise a line per stage."""
     if quiet:
         yield lambda _: None
     elif console.is_terminal:
@@ -265,18 +270,18 @@ def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress]
 
         def tell(progress: Progress) -> None:
             nonlocal last
-            here = (progress.family.value, progress.stage, progress.fault)
-            if here != last and progress.stage is not Stage.DONE:
+            current = (progress.family.value, progress.stage, progress.fault)
+            if current != last and progress.stage is not Stage.DONE:
                 console.print(Text(in_words(progress)), soft_wrap=True)
-            last = here
+            last = current
 
         yield tell
 
 
 def in_words(progress: Progress) -> str:
-    words = f"{progress.family.value}: {progress.stage.value}"
+    text = f"{progress.family.value}: {progress.stage.value}"
     if progress.stage is Stage.LOADING:
-        words += f" {progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"
+        text += f" {progress.elapsed_ns / 1e9:.1f} of {progress.total_ns / 1e9:g} s"
     if progress.ok or progress.fail or progress.unknown:
-        words += f", {progress.ok:,} ok, {progress.fail:,} failed, {progress.unknown:,} unknown"
-    return f"{words}; {progress.fault}" if progress.fault else words
+        text += f", {progress.ok:,} ok, {progress.fail:,} failed, {progress.unknown:,} unknown"
+    return f"{text}; {progress.fault}" if progress.fault else text

@@ -1,4 +1,4 @@
-"""``replication decide``: needs and work in, one page of advice out."""
+"""``replication decide``: recommends a replication strategy for requirements and a workload."""
 
 import sys
 from collections.abc import Callable
@@ -33,11 +33,11 @@ def decide_command(
     workers: int | str | None,
     runs: Path,
 ) -> None:
-    """Recommend a leader or none, by measuring what you need.
+    """Recommend leader-based or leaderless replication.
 
-    NEEDS is a file; without one you are asked (outside a terminal, the defaults apply).
-    Seven ways to replicate then do your work, with no failure and with a machine that dies. They
-    are simulated with five seeds each, which takes a minute or two.
+    NEEDS is a file with your requirements; without one you are prompted (outside a terminal, the
+    defaults apply). Seven replication strategies then run your workload, both without faults and
+    with a machine failure. They are simulated with five seeds each, which takes a minute or two.
 
     \b
     $ replication decide
@@ -57,18 +57,20 @@ def decide_command(
         return
     if needs is None and sys.stdin.isatty():
         needs = _ask(runs / ANSWERS)
-    found = read_needs(needs) if needs else make_needs({}, "the defaults")
+    requirements = read_needs(needs) if needs else make_needs({}, "the defaults")
     with Console(stderr=True).status("measuring") as status:
-        advice, page = api.decide(found, runs, status.update, real=real, workers=workers, seed=seed)
-    for words in sentences(advice):
-        click.echo(words)
+        advice, page = api.decide(
+            requirements, runs, status.update, real=real, workers=workers, seed=seed
+        )
+    for sentence in sentences(advice):
+        click.echo(sentence)
     click.echo(f"\nPage:  {page}")
 
 
 def _ask(kept: Path) -> Path:
-    """Ask a person each question, and again until the answer is understood; return their file.
+    """Prompt for each question until its answer is valid; return the file of the answers.
 
-    It has the answers so far, and the next call begins with them.
+    The file is updated after each answer, and supplies the defaults of the next call.
     """
     from replication.advice.needs import QUESTIONS, understood
     from replication.plan.files import read_toml
@@ -96,7 +98,7 @@ def _ask(kept: Path) -> Path:
                 value_proc=reader(key),
             )
         except click.Abort:
-            # Answers that a program gives to an earlier release end before the last question.
+            # Piped answers written for an earlier release end before the last question.
             if key is not QUESTIONS[-1] or sys.stdin.isatty():
                 raise
         kept.write_text(to_toml(answers, "The answers to replication decide"), encoding="utf-8")
@@ -105,7 +107,7 @@ def _ask(kept: Path) -> Path:
 
 
 def _shown(value: Any) -> str:
-    """Return an answer as somebody would type it."""
+    """Format an answer as a user would type it."""
     if isinstance(value, bool):
         return "yes" if value else "no"
     return ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value)

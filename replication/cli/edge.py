@@ -1,4 +1,4 @@
-"""Where errors become messages and verdicts become exit codes."""
+"""Maps errors to messages, and verdicts to exit codes."""
 
 import codecs
 import sys
@@ -17,7 +17,7 @@ if TYPE_CHECKING:
 
 
 class ExitCode(IntEnum):
-    """What a command tells its shell."""
+    """The exit status of a command."""
 
     MET = 0
     VIOLATED = 1
@@ -28,7 +28,7 @@ class ExitCode(IntEnum):
 
 
 def exit_code(verdict: "Verdict", problems: Sequence[str], interrupted: bool) -> ExitCode:
-    """Return the exit code of a run. A violation counts even if the run broke later on."""
+    """Return the exit code of a run. A violation counts even if the run failed afterwards."""
     if interrupted:
         return ExitCode.INTERRUPTED
     if verdict == "violated":
@@ -42,14 +42,14 @@ _PLAIN = {"✔": "+", "✘": "x", "○": "o", "…": "..."}
 
 
 def _plainer(error: UnicodeError) -> tuple[str, int]:
-    """Return other characters for those that the terminal does not have."""
+    """Return ASCII replacements for characters that the terminal cannot encode."""
     assert isinstance(error, UnicodeEncodeError), "only what is written has this handler"
-    lacking = error.object[error.start : error.end]
-    return "".join(_PLAIN.get(each, "?") for each in lacking), error.end
+    unencodable = error.object[error.start : error.end]
+    return "".join(_PLAIN.get(character, "?") for character in unencodable), error.end
 
 
 def write_plainly() -> None:
-    """Let standard output and error write what they can, as in a terminal of Latin-1."""
+    """Make standard output and error replace unencodable characters, e.g. in Latin-1."""
     codecs.register_error("replication.plainer", _plainer)
     for stream in (sys.stdout, sys.stderr):
         if isinstance(stream, TextIOWrapper):
@@ -57,17 +57,17 @@ def write_plainly() -> None:
 
 
 def fail(message: str, code: ExitCode) -> NoReturn:
-    """Say on standard error what is wrong, and end."""
+    """Print ``message`` to standard error, and exit with ``code``."""
     for line in message.splitlines():
         click.echo(line, err=True)
     raise SystemExit(int(code))
 
 
 class Edge(click.Command):
-    """A command whose known errors are one-line messages; only our own mistakes are tracebacks."""
+    """A command that prints known errors as one-line messages, and tracebacks only for bugs."""
 
     def main(self, *args: Any, **kwargs: Any) -> Any:
-        """See click; Ctrl-C ends with 130 wherever it comes."""
+        """See click; Ctrl-C exits with 130 at any point."""
         try:
             return super().main(*args, **kwargs)
         except KeyboardInterrupt:
@@ -88,5 +88,5 @@ class Edge(click.Command):
             if error.filename is None:
                 raise
             fail(f"{error.filename}: {error.strerror}", ExitCode.BROKEN)
-        except (click.Abort, KeyboardInterrupt):  # else click's main makes a 1 of it
+        except (click.Abort, KeyboardInterrupt):  # otherwise click's main exits with 1
             fail("interrupted", ExitCode.INTERRUPTED)

@@ -1,4 +1,4 @@
-"""Faults of a cluster that is up, struck by hand: each is a function of ``cluster.detached``."""
+"""Manual fault injection into a running cluster, by the functions of ``cluster.detached``."""
 
 from pathlib import Path
 
@@ -10,9 +10,9 @@ from replication.cli.options import cluster_option, runs_option, together
 
 @click.group("fault")
 def fault_command() -> None:
-    """Inject faults into a cluster that is up, and heal it. Real databases take them too.
+    """Inject faults into a running cluster, and heal it. Real databases are supported too.
 
-    NODE is a name, "leader" for the present leader, or "follower" for one of the others. Run
+    NODE is a name, "leader" for the current leader, or "follower" for one of the others. Run
     `replication status --watch` in another terminal to see how the others react.
 
     \b
@@ -87,7 +87,7 @@ _OF_ALL = {
 
 
 def _add(name: str, words: str, *, of_nodes: bool) -> None:
-    """Add the command called ``name``; ``words`` are its help."""
+    """Add the subcommand ``name``, with ``words`` as its help text."""
 
     def strike(cluster: str | None, runs: Path, nodes: tuple[str, ...] = ()) -> None:
         from replication.cluster import detached
@@ -98,8 +98,8 @@ def _add(name: str, words: str, *, of_nodes: bool) -> None:
 
             lines = by_hand.strike(state, name, nodes)
         else:
-            struck = [detached.resolve(state, nodes)] if of_nodes else []
-            lines = getattr(detached, name)(state, *struck)
+            targets = [detached.resolve(state, nodes)] if of_nodes else []
+            lines = getattr(detached, name)(state, *targets)
         for line in lines:
             click.echo(line)
 

@@ -48,18 +48,18 @@ class Told:
 
     result: "SeedResult"
     replay: str  # the command that repeats it
-    story: tuple[str, ...] = ()  # what happened, line by line
+    story: tuple[str, ...] = ()  # the trace, line by line
     file: str | None = None  # a small scenario with the same failure
     size: tuple[int, int, int] = (0, 0, 0)  # faults, operations, and simulations to find it
 
 
 def in_words(campaign: "Campaign", failures: Sequence[Told], *, markdown: bool) -> str:
-    """Return the answer, a table with a line per side, and every failure with its command."""
+    """Return the text report: a summary, a row per side, and each failure with its command."""
     title = [f"## {campaign.name}, simulated", ""] if markdown else []
     lines = [*title, _answer(campaign), "", *_table(campaign, markdown), ""]
-    for told in failures:
-        lines += [*_failure(told), ""]
-    more = sum(each.failed for each in campaign.totals.values()) - len(failures)
+    for failure in failures:
+        lines += [*_failure(failure), ""]
+    more = sum(totals.failed for totals in campaign.totals.values()) - len(failures)
     if more:
         lines.append(f"{more:,} more failed")
     text = "\n".join(lines).rstrip("\n")
@@ -73,64 +73,62 @@ def _answer(campaign: "Campaign") -> str:
     if not seeds:
         return "No seed was tried to its end."
     if not failed:
-        words = (
-            f"No seed of {seeds:,} failed{f', nor any of {varied:,} variations' * (varied > 0)}."
-        )
-        unjudged = _unjudged(campaign)
-        everybody = len(unjudged) == len(campaign.families)
-        return " ".join([*([] if everybody else [words]), *unjudged])
+        text = f"No seed of {seeds:,} failed{f', nor any of {varied:,} variations' * (varied > 0)}."
+        unchecked = _unjudged(campaign)
+        all_unchecked = len(unchecked) == len(campaign.families)
+        return " ".join([*([] if all_unchecked else [text]), *unchecked])
     first = campaign.failed[0]
     assert first.failure is not None, "this one has failed"
-    words = f"seed {first.seed} ({first.failure.check})"
+    text = f"seed {first.seed} ({first.failure.check})"
     variations = f" and {varied:,} variations" * (varied > 0)
-    return f"{failed:,} of {seeds:,} seeds{variations} failed, first {words}."
+    return f"{failed:,} of {seeds:,} seeds{variations} failed, first {text}."
 
 
 def _unjudged(campaign: "Campaign") -> list[str]:
-    """Return a sentence for each side that promises nothing, so that no seed can fail a check."""
+    """Return a sentence for each side without guarantees, on which no check can fail."""
     return [
         f"The {family.value} side promises nothing that could be judged. It lost "
-        f"{plural(each.lost, 'acknowledged write')}."
-        for family, each in campaign.totals.items()
-        if each.promises_nothing
+        f"{plural(totals.lost, 'acknowledged write')}."
+        for family, totals in campaign.totals.items()
+        if totals.promises_nothing
     ]
 
 
 def as_json(campaign: "Campaign", interrupted: bool, failures: Sequence[Told]) -> str:
-    """Return the same as one JSON object, and by name what was covered."""
+    """Return the report as one JSON object, including the names of the covered items."""
     record = {
         "scenario": campaign.name,
         "seeds": [campaign.seeds[0], campaign.seeds[-1]],
         "interrupted": interrupted,
         "sides": {family.value: totals for family, totals in _totals(campaign)},
-        "failed": [_failure_json(told) for told in failures],
+        "failed": [_failure_json(failure) for failure in failures],
     }
     return json.dumps(record, indent=2) + "\n"
 
 
 def _totals(campaign: "Campaign") -> Iterator[tuple[Family, dict[str, Any]]]:
-    for family, each in campaign.totals.items():
+    for family, side_totals in campaign.totals.items():
         covered = sorted(campaign.covered[family])
-        topics = {topic: [what for other, what in covered if other == topic] for topic in COVERED}
-        totals = asdict(each)
+        topics = {topic: [item for other, item in covered if other == topic] for topic in COVERED}
+        totals = asdict(side_totals)
         seconds = round(totals.pop("virtual_ns") / 1e9)
-        if each.seeds:
+        if side_totals.seeds:
             yield family, {**totals, "virtual_seconds": seconds, "covered": topics}
 
 
 def _table(campaign: "Campaign", markdown: bool) -> Iterator[str]:
     rows: list[Sequence[str]] = [HEADINGS]
     for family, totals in _totals(campaign):
-        share = totals["acknowledged"] / max(totals["operations"], 1)
+        success_rate = totals["acknowledged"] / max(totals["operations"], 1)
         rows.append(
             (
                 family.value,
                 f"{totals['seeds']:,}",
                 f"{totals['failed']:,}",
                 f"{totals['operations']:,}",
-                f"{share * 100:.1f} %",
+                f"{success_rate * 100:.1f} %",
                 f"{totals['effective_faults']:,}",
-                *(f"{len(found):,}" for found in totals["covered"].values()),
+                *(f"{len(items):,}" for items in totals["covered"].values()),
                 f"{totals['virtual_seconds']:,} s",
             )
         )
@@ -195,7 +193,7 @@ def _failure_json(told: Told) -> dict[str, Any]:
     help="Change a setting, such as swarm.nodes=[7].",
 )
 @click.option(
-    "--side", type=click.Choice([each.value for each in Family]), help="Run this side only."
+    "--side", type=click.Choice([family.value for family in Family]), help="Run this side only."
 )
 @click.option(
     "--seeds",
@@ -218,17 +216,18 @@ def _failure_json(told: Told) -> dict[str, Any]:
 @format_option(TEXT, JSON, MARKDOWN)
 @quiet_option
 def fuzz_command(side: str | None, seeds: "Sequence[Seed]", **options: Any) -> None:
-    """Look for mistakes with random scenarios, in virtual time.
+    """Find bugs with random scenarios, in virtual time.
 
-    Each seed draws its own cluster, load and faults, within the limits of [swarm] in SCENARIO.
-    Invariants are checked at every step. Then everything is healed, and the cluster must serve,
-    converge and have kept its promises. A failure can be repeated by its seed.
+    Each seed generates its own cluster, workload and faults, within the limits of [swarm] in
+    SCENARIO. Invariants are checked at every step. Then all faults are healed, and the cluster must
+    serve requests, converge and have kept its guarantees. A failure can be reproduced from its
+    seed.
 
-    With --vary, seeds that reached rare states are tried again with other faults, and so are those
-    variations that reached new ones. That finds rare mistakes sooner than more seeds do.
+    With --vary, seeds that reached rare states are tried again with other faults, and so are the
+    variations that reached new ones. That finds rare bugs sooner than more seeds do.
 
-    What was done is kept in --out: if you stop it, the same command goes on where it was. Once the
-    code has changed, it begins anew with the seeds that failed or reached the most.
+    Progress is saved in --out: after an interruption, the same command resumes. If the code has
+    changed, it starts over, beginning with the seeds that failed or had the most coverage.
 
     \b
     $ replication fuzz flaky-network --seeds 1-1000 --keep-going
@@ -247,8 +246,8 @@ def fuzz(seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str,
     campaign = Campaign(scenario.name, seeds, sides, options["keep_going"], options["vary"])
     interrupted = _try_all(campaign, scenario, options)
     failures = [
-        Told(each, again("fuzz", scenario, (each.family,), str(each.seed), "--seeds"))
-        for each in campaign.failed
+        Told(result, again("fuzz", scenario, (result.family,), str(result.seed), "--seeds"))
+        for result in campaign.failed
     ]
     if options["shrink"] and not interrupted:
         interrupted = _shrink_each_kind(failures, scenario, options)
@@ -260,8 +259,8 @@ def fuzz(seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str,
         case output:
             sys.stdout.write(in_words(campaign, failures, markdown=output == MARKDOWN))
     if interrupted:
-        words = "interrupted: this is what was found so far; the same command goes on"
-        fail(words, ExitCode.INTERRUPTED)
+        message = "interrupted: this is what was found so far; the same command goes on"
+        fail(message, ExitCode.INTERRUPTED)
     if failures:
         raise SystemExit(int(ExitCode.VIOLATED))
     raise SystemExit(int(ExitCode.UNKNOWN if _unjudged(campaign) else ExitCode.MET))
@@ -271,26 +270,26 @@ def _loaded(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
     from replication import api
 
     systems = [f"cluster.{family}={options[family]}" for family in Family if options[family]]
-    asked = options["scenario"], [*options["overrides"], *systems]
+    arguments = options["scenario"], [*options["overrides"], *systems]
     try:
-        scenario = api.load_scenario(*asked)  # campaigns are known by its tables, on any side
+        scenario = api.load_scenario(*arguments)  # the same campaign key for either side
     except ConfigError:
-        scenario = api.load_scenario(*asked, families)  # it may be wrong for the other side alone
+        scenario = api.load_scenario(*arguments, families)  # only the other side may be invalid
     for warning in scenario.warnings:
         click.echo(f"warning: {warning}", err=True)
     return scenario
 
 
 def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
-    """Try what is left of a campaign; return whether it was interrupted."""
+    """Run the remaining seeds of a campaign; return whether it was interrupted."""
     from replication.batch.workers import code_of, open_workers
     from replication.swarm.campaign import journal
     from replication.swarm.seeds import plan_of, swarm
 
     raw, name = scenario.plan.scenario, campaign.name
-    # What is wrong is wrong for all seeds: say so before any process is started.
+    # A configuration error affects all seeds: report it before any process is started.
     plan = plan_of(raw, name, campaign.seeds[0])
-    backends = [plan.backends[each].path for each in campaign.families]
+    backends = [plan.backends[family].path for family in campaign.families]
     console = Console(stderr=True, quiet=options["quiet"])
     try:
         with (
@@ -302,7 +301,7 @@ def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]
                 console.print(written.before)
             for result in () if campaign.over else swarm(raw, name, campaign.tasks(), workers):
                 written.add(campaign.add(result))
-                failed = sum(each.failed for each in campaign.totals.values())
+                failed = sum(totals.failed for totals in campaign.totals.values())
                 done = f"{campaign.done:,} of {campaign.size:,} simulations"
                 live.update(f"{done}, {failed:,} failed")
                 if campaign.over:
@@ -313,10 +312,10 @@ def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]
 
 
 def _file(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
-    """Return where a campaign is kept: the same command finds it again."""
+    """Return the path of a campaign's journal, which is the same for the same command."""
     seeds = [campaign.seeds[0], campaign.seeds[-1]]
-    how = [campaign.families, campaign.keep_going, campaign.variations]
-    digest = sha256(json.dumps([raw, seeds, how], sort_keys=True).encode()).hexdigest()[:8]
+    parameters = [campaign.families, campaign.keep_going, campaign.variations]
+    digest = sha256(json.dumps([raw, seeds, parameters], sort_keys=True).encode()).hexdigest()[:8]
     name = "-".join((re.sub(r"[^A-Za-z0-9_-]+", "-", campaign.name), *map(str, seeds), digest))
     return runs / "campaigns" / f"{name}.jsonl"
 
@@ -332,12 +331,12 @@ def _story(result: "SeedResult", scenario: "Scenario") -> tuple[str, ...]:
 def _shrink_each_kind(
     failures: "Sequence[Told]", scenario: "Scenario", options: dict[str, Any]
 ) -> bool:
-    """Make the first failure of each kind small and write it to a file; return if interrupted."""
+    """Shrink the first failure of each kind to a scenario file; return True if interrupted."""
     from replication.swarm.shrinking import shrink_seed
 
     seen: set[tuple[Family, str]] = set()
-    for told in failures:
-        result = told.result
+    for failure in failures:
+        result = failure.result
         assert result.failure is not None, "these have failed"
         kind = (result.family, result.failure.check)
         if kind in seen:
@@ -359,8 +358,8 @@ def _shrink_each_kind(
         folder.mkdir(parents=True, exist_ok=True)
         path = folder / f"{scenario.name}-{result.seed}-{result.family.value}.toml"
         path.write_text(shrunk.toml(), encoding="utf-8")
-        told.file, told.story = str(path), shrunk.story
-        told.size = (shrunk.faults, shrunk.operations, shrunk.simulations)
+        failure.file, failure.story = str(path), shrunk.story
+        failure.size = (shrunk.faults, shrunk.operations, shrunk.simulations)
         if shrunk.interrupted:
             return True
     return False

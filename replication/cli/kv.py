@@ -1,4 +1,4 @@
-"""Single operations on a cluster that is up."""
+"""``replication kv``: single key-value operations on a running cluster."""
 
 import asyncio
 import base64
@@ -26,7 +26,7 @@ LEVELS = ("one", "quorum", "local-quorum", "all", "any", "linearizable", "lease"
 
 
 class Context(click.ParamType[bytes]):
-    """A context as ``kv get`` printed it."""
+    """A causal context in base64, as ``kv get --json`` prints it."""
 
     name = "context"
 
@@ -122,7 +122,7 @@ def get_command(key: str, **options: Any) -> None:
 def put_command(key: str, value: str, **options: Any) -> None:
     """Store VALUE under KEY.
 
-    Without a leader, KEY is read first, and VALUE replaces what that read saw.
+    In a leaderless cluster KEY is read first, and VALUE replaces the versions that were read.
 
     \b
     $ replication kv put color blue
@@ -173,7 +173,7 @@ def cas_command(key: str, value: str, expected: str | None, **options: Any) -> N
 )
 @_options
 def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **options: Any) -> None:
-    """Read several keys at one moment, or write several: all or none.
+    """Read or write several keys atomically.
 
     \b
     $ replication kv transact ada=45 bob=55 --if ada=50 --if bob=50
@@ -182,27 +182,27 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     ada=45
     bob=55
     """
-    asked, expected = dict(map(_pair, what)), dict(map(_pair, conditions))
-    reads = {*asked.values()} == {None}
+    requested, expected = dict(map(_pair, what)), dict(map(_pair, conditions))
+    reads = {*requested.values()} == {None}
     if reads and conditions:
         raise ConfigError(["--if belongs to writes: KEY=VALUE"])
-    if not reads and None in asked.values():
+    if not reads and None in requested.values():
         raise ConfigError(["expected either keys to read, or KEY=VALUE for each key to write"])
-    operation, response = _together(asked, expected, options)
+    operation, response = _together(requested, expected, options)
     answers = getattr(response, "reads", [response]) if reads else ()
-    found = {
+    values = {
         key: version.value.decode(errors="replace")
-        for key, answer in zip(asked, answers, strict=reads)
+        for key, answer in zip(requested, answers, strict=reads)
         for version in answer.versions
         if not version.tombstone
     }
     if options["as_json"] and reads:
-        click.echo(json.dumps(found, indent=2))
+        click.echo(json.dumps(values, indent=2))
     elif options["as_json"]:
         _print_json(operation, response)
     elif not reads:
         click.echo(f"ok by {served_by(operation)}")
-    for key, value in () if options["as_json"] else found.items():
+    for key, value in () if options["as_json"] else values.items():
         click.echo(f"{key}={value}")
 
 
@@ -214,7 +214,7 @@ def _pair(text: str) -> tuple[str, str | None]:
 def _together(
     asked: dict[str, str | None], expected: dict[str, str | None], options: dict[str, Any]
 ) -> "tuple[Operation, StorageResponse]":
-    """Read the keys without a value, or write the others if all is as expected."""
+    """Run one transaction: read the keys without a value, or write if all conditions hold."""
     from replication.plan.model import PlannedOperation
 
     client = f"cli-{secrets.token_hex(4)}"
@@ -230,7 +230,7 @@ def _together(
         check = PlannedOperation(client, 0, None, OperationKind.GET, key, expected=value)
         parts.append(replace(check, expects_last=True))
     level = options["consistency"]
-    first, *others = (replace(each, consistency=level, transaction=client) for each in parts)
+    first, *others = (replace(part, consistency=level, transaction=client) for part in parts)
     return _run(replace(first, also=tuple(others)), options)
 
 
@@ -243,14 +243,14 @@ def _write(kind: OperationKind, key: str, options: dict[str, Any], **what: Any) 
 
 
 def served_by(operation: Operation) -> str:
-    words = operation.node or "?"
+    text = operation.node or "?"
     if operation.term is not None:
-        words += f", term {operation.term}, log index {operation.log_index}"
+        text += f", term {operation.term}, log index {operation.log_index}"
     if operation.replicas:
-        words += f", replicas {', '.join(operation.replicas)}"
+        text += f", replicas {', '.join(operation.replicas)}"
     if operation.dot is not None:
-        words += f", dot {operation.dot}"
-    return words
+        text += f", dot {operation.dot}"
+    return text
 
 
 def _perform(
@@ -322,8 +322,8 @@ async def _call(
         session.carry(key, context)
     calls = _client(state)
     try:
-        for each in steps:  # a write carries the context of the read before it
-            finished, response = await calls.run(session, each)
+        for step in steps:  # a write carries the context of the read before it
+            finished, response = await calls.run(session, step)
             if finished.operation.outcome is not Outcome.OK:
                 break
     finally:
@@ -342,13 +342,13 @@ def _client(state: "Detached") -> "UnaryClient":
 
 
 def _refuse(operation: Operation) -> NoReturn:
-    """End with what is known: a definite failure is not an unknown outcome."""
-    sure = operation.outcome is Outcome.FAIL
-    fate = "failed" if sure else "unknown: it may have taken effect, or may yet"
-    click.echo(f"{fate}: {operation.error}: {operation.message}", err=True)
+    """Exit with an error that distinguishes a definite failure from an unknown outcome."""
+    definite = operation.outcome is Outcome.FAIL
+    outcome = "failed" if definite else "unknown: it may have taken effect, or may yet"
+    click.echo(f"{outcome}: {operation.error}: {operation.message}", err=True)
     if operation.error == "InvalidRequest":
         raise SystemExit(int(ExitCode.USAGE))
-    raise SystemExit(int(ExitCode.VIOLATED if sure else ExitCode.UNKNOWN))
+    raise SystemExit(int(ExitCode.VIOLATED if definite else ExitCode.UNKNOWN))
 
 
 def _print_json(operation: Operation, response: "StorageResponse") -> None:

@@ -53,31 +53,31 @@ def _list() -> None:
 
     from replication.lab.catalogue import Task, all_labs
 
-    begun = _points_so_far()
+    scores = _points_so_far()
     table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
     for name in ("", "Lab", "Hours", "Points"):
         table.add_column(name, justify="left" if name == "Lab" else "right")
     for lab in all_labs():
-        most = str(sum(part.points for part in Task(lab.name).parts(lab)))
+        points_max = str(sum(part.points for part in Task(lab.name).parts(lab)))
         kind = "  (experiment)" if lab.is_experiment else ""
-        points = f"{begun[lab.name]} of {most}" if lab.name in begun else most
+        points = f"{scores[lab.name]} of {points_max}" if lab.name in scores else points_max
         table.add_row(str(lab.number), f"{lab.title}{kind}", lab.hours, points)
     Console().print(table)
     click.echo("\nBegin one: replication lab start 5 quorums")
 
 
 def _points_so_far() -> dict[str, int]:
-    """Return the points in the folders of labs here and below, by lab."""
+    """Return the score of each lab begun in the current folder or one level below."""
     from replication.lab.catalogue import LOCK, read_task
     from replication.lab.checker import RESULTS
 
-    found = {}
+    scores = {}
     for lock in (*Path().glob(LOCK), *Path().glob(f"*/{LOCK}")):
         results = lock.with_name(RESULTS)
         if results.is_file():
             score = json.loads(results.read_text(encoding="utf-8"))["score"]
-            found[read_task(lock.parent).lab] = score
-    return found
+            scores[read_task(lock.parent).lab] = score
+    return scores
 
 
 @lab_command.command("start")
@@ -86,7 +86,7 @@ def _points_so_far() -> dict[str, int]:
 @click.option("--student", help="Your id in the course: the seeds of your own runs follow from it.")
 @click.option("--course", default="", help="The word that your lecturer gave out, if any.")
 def start_command(lab: str, folder: Path | None, student: str | None, course: str) -> None:
-    """Write the sheet of LAB and a file to begin with into FOLDER.
+    """Write the instructions and starter code of LAB to FOLDER.
 
     \b
     $ replication lab start 5 quorums --student ada
@@ -96,32 +96,32 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     from replication.lab.catalogue import ANSWERS, LOCK, WHOSE, Task, find_lab
     from replication.plan.units import to_toml, toml_value
 
-    found = find_lab(lab)
-    # Who gives no id has runs of their own all the same.
-    task = Task(found.name, student or f"guest-{token_hex(3)}", course)
-    folder = folder or Path(found.name.partition("-")[2])
-    if any((folder / each).exists() for each in (LOCK, *found.files)):
+    definition = find_lab(lab)
+    # A student without an id still gets individual seeds.
+    task = Task(definition.name, student or f"guest-{token_hex(3)}", course)
+    folder = folder or Path(definition.name.partition("-")[2])
+    if any((folder / name).exists() for name in (LOCK, *definition.files)):
         raise ConfigError([f"{folder} has a lab already, and nothing is overwritten"])
     folder.mkdir(parents=True, exist_ok=True)
-    for part in task.parts(found):
-        for name in (part.scenario, *(each.scenario for each in part.question)):
-            scenario = found.folder / name.partition(":")[0]
+    for part in task.parts(definition):
+        for name in (part.scenario, *(question.scenario for question in part.question)):
+            scenario = definition.folder / name.partition(":")[0]
             if scenario.is_file():  # the others are installed
                 shutil.copyfile(scenario, folder / scenario.name)
-    lock, whose = asdict(task), "Whose lab this is. Hand it in as it is."
-    for name, begun in found.files.items():
-        text = begun.read_text(encoding="utf-8")
+    lock, comment = asdict(task), "Whose lab this is. Hand it in as it is."
+    for name, template in definition.files.items():
+        text = template.read_text(encoding="utf-8")
         if name == ANSWERS:
-            text += f"\n# {whose}\n{WHOSE} = {toml_value(lock)}\n"
+            text += f"\n# {comment}\n{WHOSE} = {toml_value(lock)}\n"
         (folder / name).write_text(text, encoding="utf-8")
-    (folder / "README.md").write_text(sheet(found, task), encoding="utf-8")
-    (folder / LOCK).write_text(to_toml(lock, whose), encoding="utf-8")
-    click.echo(f"Read {folder}/README.md, write {' and '.join(found.files)}, then:")
+    (folder / "README.md").write_text(sheet(definition, task), encoding="utf-8")
+    (folder / LOCK).write_text(to_toml(lock, comment), encoding="utf-8")
+    click.echo(f"Read {folder}/README.md, write {' and '.join(definition.files)}, then:")
     click.echo(f"cd {folder} && replication lab check")
 
 
 def sheet(lab: "Lab", task: "Task") -> str:
-    """Return the sheet, with the change that this course has."""
+    """Return the instructions of ``lab``, with this course's variation of the task."""
     text = (lab.folder / "README.md").read_text(encoding="utf-8")
     twist = task.twist(lab)
     if twist is not None:
@@ -158,7 +158,7 @@ def check_command(
 ) -> None:
     """Check the lab in FOLDER.
 
-    You get the points, and for each part that fails the first reason and a hint.
+    Prints the points, and for each part that fails the first reason and a hint.
 
     \b
     $ replication lab check
@@ -170,11 +170,11 @@ def check_command(
 
     if key is not None:
         results, folder = results or folder / RESULTS, _handed_in(folder)
-    begun = find_task(folder)
-    if node is not None and begun is None and folder != Path():
+    started_task = find_task(folder)
+    if node is not None and started_task is None and folder != Path():
         wanted, folder = find_lab(str(folder)).name, Path()
-    # Who uploads the one file alone has the seeds of nobody.
-    known = begun if wanted else read_task(folder)
+    # A solution file uploaded alone has no task, and thus no student's seeds.
+    known = started_task if wanted else read_task(folder)
     task = (known or Task(wanted or "")).of_course(course)
     lab = find_lab(wanted or task.lab)
     if part is not None and part > len(task.parts(lab)):
@@ -190,25 +190,27 @@ def check_command(
         found = check_program(
             lab, task, node, only=part, seed=seed, tell=partial(click.echo, err=True)
         )
-        if begun or results:
+        if started_task or results:
             keep(found)
     else:
         secret = None if key is None else key.read()
         found = check(lab, task, folder, key=secret, only=part, seed=seed, keep=keep)
-    shown = [each for each in found if part in (None, each.number)]
-    reached, most = points(shown)
-    if key is not None:  # who grades one at a time can't compare them, and a lecturer can
+    shown = [result for result in found if part in (None, result.number)]
+    score, score_max = points(shown)
+    if key is not None:  # checked one at a time, so print the id for a lecturer to compare
         click.echo(f"{lab.name} of {task.student or f'nobody: there is no {LOCK}'}")
-    click.echo(f"{reached} of {most} points")
-    for each in shown:
-        _tell(each, folder, lab, node, graded=key is not None)
-    # What a program can't be checked by is no fault of it, but alone no pass either.
-    if not reached or any(each.score < each.part.points and not each.untested for each in shown):
+    click.echo(f"{score} of {score_max} points")
+    for result in shown:
+        _tell(result, folder, lab, node, graded=key is not None)
+    # Parts that cannot test an external program do not fail it, but zero points is no pass.
+    if not score or any(
+        result.score < result.part.points and not result.untested for result in shown
+    ):
         raise SystemExit(int(ExitCode.VIOLATED))
 
 
 def _handed_in(submission: Path) -> Path:
-    """Return a folder with what a student handed in, under the names that the lab has for it."""
+    """Unpack a submission into a temporary folder, under the file names that the lab expects."""
     from tempfile import TemporaryDirectory
 
     from replication.lab.handins import unpack
@@ -219,7 +221,7 @@ def _handed_in(submission: Path) -> Path:
 
 
 def _tell(result: "Result", folder: Path, lab: "Lab", node: Path | None, graded: bool) -> None:
-    """Say what became of a part. Who grades pays for no page and no second run."""
+    """Print the result of a part. When grading, skip the report page and the second run."""
     from replication.lab.again import explained, write_page
     from replication.lab.checker import read_source, reason
 
@@ -251,10 +253,10 @@ def _tell(result: "Result", folder: Path, lab: "Lab", node: Path | None, graded:
 
 
 def _runs(result: "Result", lab: "Lab") -> "Iterator[str]":
-    """Yield the commands that show what the questions ask for, as the sheet has them."""
-    asked = [(_file_of(each), each.side) for part in lab.part for each in part.question]
+    """Yield the commands that produce the runs the questions are about, as in the instructions."""
+    runs = [(_file_of(question), question.side) for part in lab.part for question in part.question]
     for scenario in dict.fromkeys(map(_file_of, result.part.question)):
-        sides = {side for other, side in asked if other == scenario}
+        sides = {side for other, side in runs if other == scenario}
         side = f" --side {sides.pop()}" if len(sides) == 1 else ""
         yield f"replication simulate {scenario}{side} --seed {result.seed}"
 
@@ -271,7 +273,7 @@ def _by_hand(result: "Result", lab: "Lab") -> str:
 
 
 def _show_printed(printed: str, page: Path | None) -> None:
-    """Show the end of what the code has printed; all of it lies beside the page."""
+    """Show the end of the student's output; save all of it next to the report page."""
     lines = printed.splitlines()
     if not lines:
         return
@@ -288,7 +290,7 @@ def _show_printed(printed: str, page: Path | None) -> None:
 @lab_command.command("submit")
 @folder_argument
 def submit_command(folder: Path) -> None:
-    """Put what is to be handed in into one zip.
+    """Pack the files to submit into one zip.
 
     \b
     $ replication lab submit quorums
@@ -310,11 +312,11 @@ def submit_command(folder: Path) -> None:
     help="Submissions at a time, one per core by default.",
 )
 def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
-    """Grade hand-ins: the zips, folders and files in SUBMISSIONS.
+    """Grade the zips, folders and files in SUBMISSIONS.
 
-    Each is also checked on seeds that no student knows. You get a line for each, and a table as
-    grades.csv. Finished work is kept in --out: if you stop it, the same command goes on where it
-    was. What students wrote runs in sandboxes, on this machine only.
+    Each is also checked on hidden seeds. Prints a line for each, and writes a table to grades.csv.
+    Progress is saved in --out: after an interruption, the same command resumes. Student code runs
+    in sandboxes, on this machine only.
 
     \b
     $ replication lab grade submissions
@@ -323,16 +325,16 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
 
     grades = []
     try:
-        for each in grade(submissions, out, course, workers):
-            grades.append(each)
-            said = "; ".join(filter(None, (each.words.rstrip("."), each.note)))
-            click.echo(f"{sum(each.points):3}  {each.name}{said and ': '}{said}")
+        for result in grade(submissions, out, course, workers):
+            grades.append(result)
+            remarks = "; ".join(filter(None, (result.words.rstrip("."), result.note)))
+            click.echo(f"{sum(result.points):3}  {result.name}{remarks and ': '}{remarks}")
     finally:
         if grades:
-            path = write_grades(out, sorted(grades, key=lambda each: each.name))
+            path = write_grades(out, sorted(grades, key=lambda result: result.name))
             click.echo(f"{len(grades)} graded: {path}")
-    if broke := sum(each.broke for each in grades):
-        fail(f"{broke} not graded: the grader broke. Try again.", ExitCode.BROKEN)
+    if grader_errors := sum(result.broke for result in grades):
+        fail(f"{grader_errors} not graded: the grader broke. Try again.", ExitCode.BROKEN)
 
 
 @lab_command.command("gradescope")
@@ -355,7 +357,7 @@ def gradescope_command(lab: str, course: str, out: Path) -> None:
 @lab_command.command("guide")
 @format_option("text", "md")
 def guide_command(output: str) -> None:
-    """Say how to teach with the labs, and what grading costs.
+    """Show how to teach with the labs, and what grading costs.
 
     \b
     $ replication lab guide --format md

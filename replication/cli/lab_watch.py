@@ -1,4 +1,4 @@
-"""``replication lab watch``: a failed part on the live page, one moment before it goes wrong."""
+"""``replication lab watch``: shows a failed part on the live page, just before the failure."""
 
 from pathlib import Path
 from typing import TYPE_CHECKING
@@ -24,10 +24,10 @@ if TYPE_CHECKING:
 def watch_command(
     part: int | None, folder: Path, seed: int | None, port: int, browser: bool
 ) -> None:
-    """Watch your protocol fail, in PART or the first part that fails.
+    """Watch your protocol fail in PART, or the first failing one.
 
-    The page begins one moment before the wrong answer. Go back and forth, press a replica for its
-    fields, and drop or delay a message to see what becomes of it.
+    The page starts just before the wrong answer. Step back and forth, click a replica to see its
+    state, and drop or delay a message to see the effect.
 
     \b
     $ replication lab watch
@@ -52,7 +52,9 @@ def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int 
     parts = dict(enumerate(task.parts(lab), 1))
     if part is not None and part not in parts:
         raise ConfigError([f"{lab.name} has {len(parts)} parts, and no part {part}"])
-    runs = [number for number, each in parts.items() if each.scenario or each.swarm]
+    runs = [
+        number for number, definition in parts.items() if definition.scenario or definition.swarm
+    ]
     if part not in (None, *runs):
         raise ConfigError([f"part {part} has no run to watch: `replication lab check` explains it"])
     for number in runs if part is None else [part]:

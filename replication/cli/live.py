@@ -1,4 +1,4 @@
-"""``replication live``: both families on one page, in your hands."""
+"""``replication live``: an interactive page with a leader-based and a leaderless cluster."""
 
 import webbrowser
 from collections.abc import Callable
@@ -56,8 +56,8 @@ def live_command(
 ) -> None:
     """Watch both clusters in slow motion, and break them.
 
-    Click a node to kill it. Drag a line through the network to cut it. With a SCENARIO the page is
-    a lesson that stops at each step and explains it.
+    Click a node to kill it. Drag a line through the network to partition it. With a SCENARIO the
+    page is a lesson that stops at each step and explains it.
 
     \b
     $ replication live
@@ -93,19 +93,19 @@ def live_command(
         page = export(folder, pyodide, scenario, overrides, seed)
         click.echo(f"Site: {page}\nPut the folder on any web server.")
         return
-    Installed().plan(scenario, overrides, seed)  # what is wrong is said here, not on the page
+    Installed().plan(scenario, overrides, seed)  # report errors here, not on the page
     serve(Server(port), query(scenario, seed, overrides), browser)
 
 
 def _finder(runs: Path, leader: str | None, leaderless: str | None) -> "Callable[[], Stage]":
-    """Return what begins a show of the clusters that are up; raise ConfigError if some lack."""
+    """Return a factory for the live view of running clusters; ConfigError if one is missing."""
     from replication.cli.clusters import alive_clusters
     from replication.live.real import RealShow, choose
 
     names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
 
     def ours() -> "list[Detached]":
-        return [each for each in alive_clusters(runs) if not each.url]  # no real databases
+        return [cluster for cluster in alive_clusters(runs) if not cluster.url]  # no real databases
 
     choose(ours(), names)
     return lambda: RealShow(choose(ours(), names))
@@ -115,7 +115,7 @@ def serve(server: "Server", query: str, browser: bool) -> None:
     """Serve the page until Ctrl-C."""
     click.echo(f"{server.address}{query}\nCtrl-C ends it.")
     if browser:
-        # Every account can read a program's arguments: the browser gets the key from the server.
+        # Process arguments are visible to all users, so the browser gets the key from the server.
         webbrowser.open(server.origin + query)
     with server, suppress(KeyboardInterrupt):
         server.serve_forever()

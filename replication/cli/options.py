@@ -24,8 +24,8 @@ def together(*options: Decorator) -> Decorator:
 
 
 def listed_names(text: str) -> list[str]:
-    """Return the names of systems in a list with commas, as people type it: "Redis, etcd"."""
-    return [name for each in text.split(",") if (name := each.strip().lower())]
+    """Parse a comma-separated list of systems, ignoring case and spaces: "Redis, etcd"."""
+    return [name for item in text.split(",") if (name := item.strip().lower())]
 
 
 quiet_option = click.option("-q", "--quiet", is_flag=True, help="Show no progress.")
@@ -69,7 +69,7 @@ def refuse_model_of_run(model: str | None, initial: str | None) -> None:
 
 
 class Workers(click.ParamType[int | str]):
-    """How many processes, or the address of a Dask cluster if jobs can go to one."""
+    """A number of worker processes or, if ``cluster`` is set, the address of a Dask cluster."""
 
     name = "workers"
 
@@ -97,7 +97,7 @@ workers_option = click.option(
 
 
 def without_effect(flag: str, **kind: Any) -> Decorator:
-    """Return a hidden option of the first release that has lost its meaning."""
+    """Return a hidden option that is accepted for compatibility and only prints a warning."""
 
     def say(ctx: click.Context, param: click.Parameter, value: object) -> None:
         if value:
@@ -107,17 +107,17 @@ def without_effect(flag: str, **kind: Any) -> Decorator:
 
 
 class Seeds(click.ParamType[Sequence[int | str]]):
-    """Seeds from A to B, both included, or one, which may be a variation."""
+    """An inclusive range of seeds A-B, a single seed, or a variation such as 7+1."""
 
     name = "seeds"
 
     def convert(self, value: Any, param: click.Parameter | None, ctx: click.Context | None) -> Any:
         if re.fullmatch(r"\d+(\+\d+)+", str(value)):
             return (str(value),)
-        found = re.fullmatch(r"(\d+)(-(\d+))?", str(value))
-        if found is None:
+        match = re.fullmatch(r"(\d+)(-(\d+))?", str(value))
+        if match is None:
             self.fail(f"{value!r} is not a range of seeds, expected for example 1-1000", param)
-        low, high = int(found[1]), int(found[3] or found[1])
+        low, high = int(match[1]), int(match[3] or match[1])
         if low > high:
             self.fail(f"{value} ends before it begins, expected {high}-{low}", param)
         if high > SEED_MAX:

@@ -1,4 +1,4 @@
-"""The site."""
+"""``replication publish``: builds the project's website."""
 
 from pathlib import Path
 
@@ -9,9 +9,9 @@ import click
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
 @click.option("--pyodide", metavar="FOLDER", default="", help="Brings the live page along.")
 def publish_command(folder: Path, pyodide: str) -> None:
-    """Write the manual, the record and the labs as a website.
+    """Build a website of the manual, database results and labs.
 
-    It takes a clone of the repository, and Sphinx, which `uv sync` installs there. Any web server
+    It needs a clone of the repository, and Sphinx, which `uv sync` installs there. Any web server
     can serve FOLDER; its pages load nothing from elsewhere. For the live page, `npm install
     pyodide` gets Python for browsers.
 

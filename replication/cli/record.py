@@ -1,4 +1,4 @@
-"""Who loses what, and when: the runs, and the page with the table."""
+"""``replication record``: runs the fault tests on real databases and writes the results page."""
 
 from pathlib import Path
 
@@ -13,11 +13,12 @@ from replication.cli.options import listed_names
 @click.option("--runs", type=click.IntRange(1, 100), default=5, show_default=True, help="Of each.")
 @click.option("--workers", type=click.IntRange(1), default=1, show_default=True, help="At once.")
 def record_command(folder: Path, systems: str | None, runs: int, workers: int) -> None:
-    """Try all databases of this machine, and write a table of them.
+    """Run fault tests on all installed databases.
 
-    It does the runs that FOLDER lacks, and those of older releases; Ctrl-C keeps what is done. Two
-    hours for everything: each run takes 40 s. Several at once need as many free cores, since times
-    that were taken on a busy machine don't count. Each run stays in runs/, with its logs.
+    It writes a table of the results. It does the runs that FOLDER lacks, and repeats those of older
+    releases; Ctrl-C keeps the finished ones. All runs together take two hours, 40 s each. Parallel
+    runs need as many free cores, since timings from a busy machine don't count. Each run stays in
+    runs/, with its logs.
 
     \b
     $ replication record
@@ -34,24 +35,27 @@ def record_command(folder: Path, systems: str | None, runs: int, workers: int) -
     if unknown := [name for name in names if name not in known]:
         raise ConfigError([f"--systems: {unknown[0]} is not in the record: {', '.join(known)}"])
     folder.mkdir(parents=True, exist_ok=True)
-    found = {each.key: each for each in records.read(folder)}
-    here = [row for row in rows() if row.system in names and row.version()]
+    results = {result.key: result for result in records.read(folder)}
+    installed = [row for row in rows() if row.system in names and row.version()]
     for name in names:
-        if name not in {row.system for row in here}:
+        if name not in {row.system for row in installed}:
             click.echo(f"{name} is not here: replication systems --get {name}", err=True)
-    jobs = records.missing(here, found.values(), range(1, runs + 1))
+    jobs = records.missing(installed, results.values(), range(1, runs + 1))
     try:
-        for number, each in enumerate(records.done(jobs, workers), 1):
-            words = each.doubt or ", ".join(
+        for number, result in enumerate(records.done(jobs, workers), 1):
+            summary = result.doubt or ", ".join(
                 f"{name} {written(name, value)}"
-                for name, value in each.figures.items()
+                for name, value in result.figures.items()
                 if value is not None
             )
-            done = f"{number} of {len(jobs)}: {each.row}, {each.scenario}, seed {each.seed}"
-            click.echo(f"{done}: {words}")
-            before = found.get(each.key)
-            if before is None or (bool(each.doubt), each.busy) <= (bool(before.doubt), before.busy):
-                found[each.key] = each
-                records.write(folder, found.values())
+            done = f"{number} of {len(jobs)}: {result.row}, {result.scenario}, seed {result.seed}"
+            click.echo(f"{done}: {summary}")
+            before = results.get(result.key)
+            if before is None or (bool(result.doubt), result.busy) <= (
+                bool(before.doubt),
+                before.busy,
+            ):
+                results[result.key] = result
+                records.write(folder, results.values())
     finally:
-        click.echo(f"Page: {page.write(folder, rows(), [*found.values()])}")
+        click.echo(f"Page: {page.write(folder, rows(), [*results.values()])}")

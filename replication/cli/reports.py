@@ -1,4 +1,4 @@
-"""What runs there were, and their reports again."""
+"""``runs`` and ``report``: list past runs and print their reports again."""
 
 import json
 from dataclasses import asdict
@@ -29,16 +29,16 @@ def runs_command(runs: Path, output: str) -> None:
     """
     from replication.report.run_directory import list_runs
 
-    found = list_runs(runs)
+    listed = list_runs(runs)
     if output == "json":
-        click.echo(json.dumps([asdict(each) for each in found], indent=2, default=str))
+        click.echo(json.dumps([asdict(run) for run in listed], indent=2, default=str))
         return
-    if not found:
+    if not listed:
         click.echo(f"no runs in {runs}", err=True)
-    width = max((len(each.scenario) for each in found), default=0)
-    for each in found:
-        columns = (each.started, f"{each.scenario:{width}}", f"seed {each.seed}", each.verdict)
-        click.echo("  ".join([*columns, str(each.folder)]))
+    width = max((len(run.scenario) for run in listed), default=0)
+    for run in listed:
+        columns = (run.started, f"{run.scenario:{width}}", f"seed {run.seed}", run.verdict)
+        click.echo("  ".join([*columns, str(run.folder)]))
 
 
 @click.command("report")
@@ -73,10 +73,10 @@ def report_command(
     if fresh:
         from replication import api
 
-        found = [api.analyse(find_one(runs, run))]
+        findings = [api.analyse(find_one(runs, run))]
     else:
-        found = read_all(find_run(runs, run))
+        findings = read_all(find_run(runs, run))
     if svg is not None:
         one = read_findings(find_one(runs, run))
         svg.write_text(picture(summarize(one)), encoding="utf-8")
-    print_findings(found, output, full)
+    print_findings(findings, output, full)

@@ -1,4 +1,4 @@
-"""Which scenarios there are, what one does, what can be set, and whether a file is one."""
+"""Commands for scenarios: ``scenarios``, ``show``, ``new``, ``validate`` and ``settings``."""
 
 import json
 from collections.abc import Iterator
@@ -35,16 +35,17 @@ def scenarios_command(output: str) -> None:
     leader-crash      How long are writes down after the leader dies?
     ...
     """
-    found = list_scenarios()
+    scenarios = list_scenarios()
     if output == "json":
         rows = [
-            {"name": each.name, "title": each.title, "question": each.question} for each in found
+            {"name": scenario.name, "title": scenario.title, "question": scenario.question}
+            for scenario in scenarios
         ]
         click.echo(json.dumps(rows, indent=2))
         return
-    width = max((len(each.name) for each in found), default=0)
-    for each in found:
-        click.echo(f"{each.name:{width}}  {each.question}")
+    width = max((len(scenario.name) for scenario in scenarios), default=0)
+    for scenario in scenarios:
+        click.echo(f"{scenario.name:{width}}  {scenario.question}")
 
 
 @click.command("show")
@@ -61,17 +62,17 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     """
     from replication.api import load_scenario
 
-    found = load_scenario(scenario, overrides)
-    for line in describe(found.plan):
+    loaded = load_scenario(scenario, overrides)
+    for line in describe(loaded.plan):
         click.echo(line)
-    for warning in found.warnings:
+    for warning in loaded.warnings:
         click.echo(f"Warning: {warning}.")
-    if found.variants:
+    if loaded.variants:
         click.echo("Variants, each run by itself:")
-        for variant in found.variants:
+        for variant in loaded.variants:
             click.echo(f"  {scenario}:{variant}")
-    if found.apart:
-        named = ", ".join(f"{scenario}:{each}" for each in found.apart)
+    if loaded.apart:
+        named = ", ".join(f"{scenario}:{variant}" for variant in loaded.apart)
         click.echo(f"With other settings: {named}")
 
 
@@ -93,10 +94,10 @@ def new_command(
 
     It runs as it is, and its comments say what to change.
 
-    With --attach it is a file for --leader attach:PATH. FILE is a Compose file, the output of
-    `kubectl get pods -o json`, or a list of SSH hosts, one a line. Without a PATH it is printed.
+    With --attach it writes a file for --leader attach:PATH. FILE is a Compose file, the output of
+    `kubectl get pods -o json`, or a list of SSH hosts, one per line. Without a PATH it is printed.
 
-    With --database it is a folder with one file, which puts a database of yours to the test.
+    With --database it writes a folder with one file: an adapter for testing your own database.
 
     \b
     $ replication new my-scenario.toml
@@ -131,7 +132,7 @@ def new_command(
 
 
 def _new_database(path: Path) -> str:
-    """Make the folder of a database, and return what its file says at first."""
+    """Create the folder of a database adapter, and return the initial text of its module."""
     name = str(path)
     if not name.isidentifier() or iskeyword(name):
         raise ConfigError([f"{name} can't be imported, expected a name of letters, digits and _"])
@@ -148,9 +149,9 @@ def _new_database(path: Path) -> str:
 @click.argument("files", nargs=-1, required=True)
 @set_option
 def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None:
-    """Check scenario FILES for mistakes.
+    """Check scenario FILES for errors.
 
-    Each mistake is one line with its place, and the exit code is then 2.
+    Each error is one line with its location, and the exit code is then 2.
 
     \b
     $ replication validate mine.toml
@@ -181,9 +182,8 @@ def settings_command(part: str | None, output: str) -> None:
     """List all settings of scenarios and systems.
 
     They are written as in a scenario file, with default and meaning. PART is a table, a system, a
-    key or a measure; "measures" lists what a run can be measured by. For a model, such as like:rds,
-    the source of each figure is shown. With --format md it prints the whole page
-    scenarios/README.md.
+    key or a metric; "measures" lists all metrics. For a model, such as like:rds, the source of each
+    value is shown. With --format md it prints the whole page scenarios/README.md.
 
     \b
     $ replication settings workload.arrival
@@ -201,20 +201,20 @@ def settings_command(part: str | None, output: str) -> None:
     if output == "md":
         click.echo(scenarios_page(tables), nl=False)
         return
-    found = part_of(tables, part) if part else tables
+    matching = part_of(tables, part) if part else tables
     measures = measures_called(part) if part else []
-    if part and not found and not measures:
-        names = [name for each in tables for name in (each.path, each.path.rpartition(".")[2])]
-        names += [key.name for each in tables for key in each.keys]
-        names += [each.name for each in MEASURES]
+    if part and not matching and not measures:
+        names = [name for table in tables for name in (table.path, table.path.rpartition(".")[2])]
+        names += [key.name for table in tables for key in table.keys]
+        names += [metric.name for metric in MEASURES]
         hint = hint_at(part, names) or "; `replication settings` lists everything"
         raise ConfigError([f'nothing is called "{part}"{hint}'])
-    parts = [each.lines() for each in found] + [measure_lines(measures)] * bool(measures)
+    parts = [table.lines() for table in matching] + [measure_lines(measures)] * bool(measures)
     click.echo("\n\n".join("\n".join(lines) for lines in parts))
 
 
 def _model(backend: Backend) -> Iterator[str]:
-    """Yield what a model is made of: where each figure comes from, and what it leaves out."""
+    """Yield the description of a model: its sources, what it omits, and its settings."""
     model = backend.model
     assert model is not None, "it is one"
     yield f"{backend.title}."

@@ -11,9 +11,9 @@ from replication.cli.compare import RUNS_MAX, choices, run_all, run_options
 from replication.cli.options import Workers, together, workers_option
 from replication.protocol import Family
 
-MANY_NODES = 500  # each holds an opinion of every other
+MANY_NODES = 500  # memory is quadratic: each node tracks every other
 OF_FUZZ = ("vary", "keep_going", "shrink")
-fuzz_options = together(  # from when ``fuzz`` was a part of this command
+fuzz_options = together(  # hidden options of ``fuzz``, accepted for compatibility
     click.option("--vary", type=click.IntRange(min=0), default=0, hidden=True),
     click.option("--keep-going", is_flag=True, hidden=True),
     click.option("--shrink", is_flag=True, hidden=True),
@@ -23,19 +23,20 @@ fuzz_options = together(  # from when ``fuzz`` was a part of this command
 @click.command("simulate")
 @run_options
 @click.option(
-    "--side", type=click.Choice([each.value for each in Family]), help="Run this side only."
+    "--side", type=click.Choice([family.value for family in Family]), help="Run this side only."
 )
 @click.option(
     "--medians", is_flag=True, help="With --seeds: repeat the scenario itself, and never fuzz it."
 )
 @workers_option
-@click.option("--jobs", type=Workers(), hidden=True)  # what the first release called --workers
+@click.option("--jobs", type=Workers(), hidden=True)  # alias of --workers, for compatibility
 @fuzz_options
 def simulate_command(side: str | None, **options: Any) -> None:
-    """Run SCENARIO in virtual time, with the same report in seconds.
+    """Run SCENARIO in a deterministic simulation.
 
-    Nodes, clients and faults are the same; network, disks and clocks are simulated. Equal seeds
-    give equal histories, byte for byte.
+    It runs in virtual time, takes seconds and gives the same report as a real run. Nodes, clients
+    and faults are the same; network, disks and clocks are simulated. Equal seeds give equal
+    histories, byte for byte.
 
     If SCENARIO has a table [swarm], --seeds draws random scenarios, as `replication fuzz` does,
     unless --medians or --control is given.
@@ -79,15 +80,18 @@ def simulate_command(side: str | None, **options: Any) -> None:
         click.echo(f"a program takes real time: {real} x {lasts_s:g} s and more", err=True)
 
     def run(wave: Sequence[Choice]) -> Iterator[RunFindings]:
-        wanted = [api.Virtual(each.scenario, each.seed, each.families, each.again) for each in wave]
-        return api.simulate_each(wanted, options["runs"], options["workers"])
+        simulations = [
+            api.Virtual(choice.scenario, choice.seed, choice.families, choice.again)
+            for choice in wave
+        ]
+        return api.simulate_each(simulations, options["runs"], options["workers"])
 
     run_all(chosen, run, options)
 
 
 def _draws(families: Sequence[Family], options: dict[str, Any]) -> bool:
-    """Return whether the seeds are for random scenarios, which only ``fuzz`` should draw."""
+    """Return whether ``--seeds`` asks for fuzzing rather than for repeats of the scenario."""
     if isinstance(options["seeds"][0], str) or len(options["seeds"]) > RUNS_MAX:
-        return True  # a variation, or more than one page has room for
+        return True  # a variation, or more runs than fit on one page
     first, *_ = choices("simulate", families, {**options, "seeds": options["seeds"][:1]})
     return "swarm" in first.scenario.plan.scenario

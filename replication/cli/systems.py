@@ -1,4 +1,4 @@
-"""Every system that can be compared: ours and real databases, installed or not."""
+"""``replication systems``: lists the systems to compare, and downloads real databases."""
 
 from typing import TYPE_CHECKING
 
@@ -14,10 +14,10 @@ if TYPE_CHECKING:
 @click.option("--get", "names", metavar="NAMES", help="Download real databases; needs no root.")
 @click.option("--newest", is_flag=True, help="Their newest releases, from conda-forge.")
 def systems_command(names: str | None, newest: bool) -> None:
-    """List the systems that can be compared, and which can run here.
+    """List the systems to compare, and which are installed.
 
-    A model (like:etcd) is one of our own systems with the settings of another; `replication
-    settings like:etcd` shows the source of each figure.
+    A model (like:etcd) is a built-in system with the settings of a real one; `replication settings
+    like:etcd` shows the source of each value.
 
     --get downloads databases into ~/.cache, with apt or Maven as set up on this machine. Nothing
     is downloaded without it.
@@ -49,7 +49,7 @@ def _list(console: "Console") -> None:
     from replication.engines import packages
     from replication.protocol import Family
 
-    backends = sorted(map(load_backend, installed_backends()), key=lambda each: each.name)
+    backends = sorted(map(load_backend, installed_backends()), key=lambda backend: backend.name)
     for family in Family:
         table = Table(box=None, title=f"--{family}", title_justify="left", title_style="bold")
         for heading in ("name", "system", "here", "memory of a node"):
@@ -62,11 +62,11 @@ def _list(console: "Console") -> None:
                 continue
             package = backend.engine.package
             place = packages.find(backend.name, package)
-            here = f"installed, {packages.version(package, place) or 'version not known'}"
+            status = f"installed, {packages.version(package, place) or 'version not known'}"
             if place.missing:
-                here = f"replication systems --get {backend.name}"
+                status = f"replication systems --get {backend.name}"
             real = f"{backend.title} (real database)"
-            table.add_row(backend.name, real, here, f"{package.memory_mb} MB")
+            table.add_row(backend.name, real, status, f"{package.memory_mb} MB")
         console.print(table)
         table = Table(box=None)
         leads = family is Family.LEADER
@@ -90,8 +90,8 @@ def _get(name: str, newest: bool, console: "Console") -> None:
     if backend.engine is None:
         raise ConfigError([f"{name} comes with replication: there is nothing to get"])
     package = backend.engine.package
-    wanted = {} if newest else packages.to_fetch(backend.name, package)
-    if not wanted and not newest:
+    missing = {} if newest else packages.to_fetch(backend.name, package)
+    if not missing and not newest:
         console.print(f"{backend.title} is installed already.")
         return
     with Progress(console=console, transient=True, disable=not console.is_terminal) as progress:
@@ -99,10 +99,10 @@ def _get(name: str, newest: bool, console: "Console") -> None:
             task = progress.add_task("", total=2)
             for step in packages.fetch_newest(backend.name, package):
                 progress.update(task, description=step, advance=1)
-        for each, needed in wanted.items():
-            debian = packages.debian_packages(each, needed)
+        for component, needed in missing.items():
+            debian = packages.debian_packages(component, needed)
             task = progress.add_task("", total=packages.steps(needed, debian))
-            for step in packages.fetch(each, needed, debian):
+            for step in packages.fetch(component, needed, debian):
                 progress.update(task, description=step, advance=1)
     place = packages.find(backend.name, package)
     console.print(f"{backend.title} {packages.version(package, place)} is in {place.root}.")

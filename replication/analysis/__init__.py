@@ -1,15 +1,15 @@
-"""Verdicts and measures, computed from a History alone.
+"""Verdicts and metrics, computed from a History alone.
 
     History ──View──┬─▶ checks/ (one file for each kind) ──▶ Finding: verdict, coverage, witness
-                    └─▶ measures: latency, failover, ledger, upkeep ... ──▶ SideFindings
+                    └─▶ metrics: latency, failover, ledger, upkeep ... ──▶ SideFindings
     {side: SideFindings} + expectations ──▶ RunFindings
 
 Begin with ``view`` (a history with its indexes), ``verdicts`` (what a check is) and any file of
-``checks``. ``words`` has the phrases, ``explain`` the causes of a violation.
+``checks``. ``words`` formats shared phrases, and ``explain`` finds the causes of a violation.
 
-``analyse`` judges one side, or a run. Everything is pure: the same history always gives the same
-findings, whatever recorded it. Time and memory are bounded, and anything undecided within the
-bounds is UNKNOWN, never a pass.
+``analyse`` checks one side (a system under test) or a whole run. Everything is pure: the same
+history always gives the same findings, whatever recorded it. Time and memory are bounded, and
+anything undecided within the bounds is UNKNOWN, never a pass.
 
 Three rules hold for every check:
 
@@ -18,6 +18,6 @@ Three rules hold for every check:
   nothing.
 - **Intervals are closed.** An operation that ends in the nanosecond in which another begins
   overlaps it, as in Porcupine: equal times prove no order, and so no violation.
-- **A pass needs something to judge.** VALID becomes UNKNOWN if a fault left no evidence, or if no
+- **A pass needs evidence.** VALID becomes UNKNOWN if a fault left no evidence, or if no
   operation was acknowledged during a fault (``verdicts.Check.judge``).
 """

@@ -1,6 +1,6 @@
-"""From histories to findings: every check and every measure of a side, and the run as a whole.
+"""Computes findings from histories: all checks and metrics of each side, and the run's verdict.
 
-The verdict on a run tells whether it was what its scenario expected.
+The verdict of a run states whether the run met the expectations of its scenario.
 """
 
 from collections import Counter
@@ -51,7 +51,7 @@ Clock = Callable[[], float]  # seconds; only to time the checks
 
 @dataclass(frozen=True, slots=True)
 class RunHeader:
-    """What a report says of a run besides its findings."""
+    """Metadata of a run that a report shows along with the findings."""
 
     name: str
     title: str
@@ -63,7 +63,7 @@ class RunHeader:
     expectations: Sequence[Expectation] = ()
     folder: str | None = None
     answer: str = ""  # a template (``plan.answer``)
-    remark: str = ""  # a sentence that belongs to the figures
+    remark: str = ""  # a note shown with the results
     measures: Sequence[str] = ()
 
 
@@ -76,9 +76,9 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
     view = View(history)
     findings = _verdicts(view, clock)
     points, thinned = latency_points(view)
-    load = Counter(each.outcome for each in view.operations if each.phase is Phase.LOAD)
+    load = Counter(op.outcome for op in view.operations if op.phase is Phase.LOAD)
     # Totals cover the whole run, and failed operations also cost the cluster something.
-    sent = sum(each.attempts > 0 for each in view.operations)
+    sent = sum(op.attempts > 0 for op in view.operations)
     cpu_s = history.node_cpu_seconds.values()
     return SideFindings(
         family=history.family,
@@ -93,7 +93,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
         load_end_ns=history.load_end_ns,
         heal_ns=history.heal_ns,
         settle_end_ns=history.settle_end_ns,
-        verdict=combine(each.verdict for each in findings.values() if each.promised),
+        verdict=combine(finding.verdict for finding in findings.values() if finding.promised),
         findings=findings,
         reads=percentiles(view, writes=False),
         writes=percentiles(view, writes=True),
@@ -148,7 +148,7 @@ def analyse(history: History, clock: Clock | None = None) -> SideFindings:
 
 
 def verdicts(history: History) -> dict[str, Finding]:
-    """Return the findings of the checks without any measures, to judge thousands of runs."""
+    """Run only the checks, without metrics: fast enough for thousands of runs."""
     return _verdicts(View(history))
 
 
@@ -157,11 +157,11 @@ def _verdicts(view: View, clock: Clock | None = None) -> dict[str, Finding]:
     findings = {}
     for check in CHECKS:
         if check.applies(view):
-            begun = now()
+            started_s = now()
             finding = findings[check.name] = check.judge(view)
             for witness in finding.witnesses:
                 explain(view, witness)
-            finding.seconds = now() - begun
+            finding.seconds = now() - started_s
     keep_ladder(findings)
     return findings
 
@@ -224,14 +224,14 @@ def judge(
     expectations: Sequence[Expectation], sides: Mapping[str, SideFindings]
 ) -> list[ExpectationResult]:
     """Return the result of each expectation, except those for a side that did not run."""
-    found = []
-    for each in expectations:
-        if each.side.value in sides:
-            by = _judge_measure if each.check is None else _judge_check
-            verdict, observed = by(each, sides[each.side])
-            told = each.place, each.side.value, expectation_words(each)
-            found.append(ExpectationResult(*told, verdict, observed, each.measure))
-    return found
+    results = []
+    for expectation in expectations:
+        if expectation.side.value in sides:
+            evaluate = _judge_measure if expectation.check is None else _judge_check
+            verdict, observed = evaluate(expectation, sides[expectation.side])
+            label = expectation.place, expectation.side.value, expectation_words(expectation)
+            results.append(ExpectationResult(*label, verdict, observed, expectation.measure))
+    return results
 
 
 def _judge_check(expectation: Expectation, side: SideFindings) -> tuple[Verdict, str]:
@@ -258,8 +258,8 @@ def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdic
         and (expectation.equals is None or value == expectation.equals)
     )
     observed = written(expectation.measure or "", value)
-    found = find_measure(expectation.measure or "")
-    is_harm = value > 0 and found is not None and found.counts_harm
+    metric = find_measure(expectation.measure or "")
+    is_harm = value > 0 and metric is not None and metric.counts_harm
     if side.machine.too_busy and not is_harm:
         return Verdict.UNKNOWN, observed + _TOO_BUSY
     if is_lower_bound(side, expectation.measure or ""):
@@ -271,7 +271,7 @@ def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdic
         return Verdict.VIOLATED, observed
     if side.unserved and not is_harm:
         return Verdict.UNKNOWN, f"{observed}, but {side.unserved}"
-    missing = [str(each.number) for each in side.faults if not each.effective]
+    missing = [str(fault.number) for fault in side.faults if not fault.effective]
     if missing:
         # A bound that holds without its fault proves nothing.
         return Verdict.UNKNOWN, f"{observed}, but without evidence of fault {', '.join(missing)}"
@@ -283,13 +283,13 @@ def overall(
     results: Sequence[ExpectationResult],
     sides: Mapping[str, SideFindings],
 ) -> Verdict:
-    """Return the verdict of the run: the gravest of all expectations and promised checks.
+    """Return the run's verdict: the worst of all expectations and all checks of guarantees.
 
     If a check has an expectation for its side, only that counts, so an expected violation is fine.
     A side is UNKNOWN or worse if it was interrupted, if its machine was too busy, if too little of
     its load was acknowledged, or if it has neither guarantees nor expectations about its data.
     """
-    expected = {(each.side.value, each.check) for each in expectations}
+    expected = {(expectation.side.value, expectation.check) for expectation in expectations}
     verdicts = [result.verdict for result in results]
     for name, side in sides.items():
         verdicts += [

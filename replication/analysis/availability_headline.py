@@ -1,4 +1,4 @@
-"""Sentences of the headline about availability that an outage or an average would misstate."""
+"""Headline text for availability that an outage duration or an average would misrepresent."""
 
 from collections.abc import Iterator, Mapping, Sequence
 
@@ -7,7 +7,7 @@ from replication.analysis.measures import measure, spelled
 from replication.plan.measures import DURING_FAULTS, Measure, metrics_in
 from replication.wording import amounts
 
-SUCCESS_RATE_MIN = 0.9  # a lower one during a fault is always reported
+SUCCESS_RATE_MIN = 0.9  # a lower success rate during a fault is always reported
 _WHOLE_RUN = ("write-outage", "failover-write-outage", "writes-acknowledged")
 
 
@@ -19,7 +19,7 @@ def outage_metrics(template: str) -> list[Measure]:
 def no_outage(side: SideFindings, outages: Sequence[Measure], template: str) -> str:
     """Return "Dynamo had no outage; 5 of its 568 writes failed or timed out."."""
     kinds = _kinds(outages)
-    # Name the kind where the other one had an outage, or has a sentence of its own.
+    # Say "read" or "write" if the other kind had an outage or has its own sentence.
     ambiguous = any(
         other in _kinds(outage_metrics(template)) or measure(side, f"{other}-outage")
         for other in {"read", "write"}.difference(kinds)

@@ -1,4 +1,4 @@
-"""Operations as some tool recorded them, and how they are told."""
+"""Operations recorded by external tools, and their descriptions for witnesses."""
 
 import re
 from collections.abc import Callable, Hashable, Iterable
@@ -15,10 +15,10 @@ from replication.history import Outcome
 
 @dataclass(slots=True)
 class Call:
-    """One operation. Where a file gives no times, a time is a position: only order counts."""
+    """One operation. In a file without timestamps, times are positions: only order counts."""
 
-    process: str | None  # None: the file does not say whose it is
-    name: str  # of an action of its model; "refused": a compare-and-set that lost
+    process: str | None  # None: the file names no process
+    name: str  # action name in the model; "refused": a compare-and-set whose comparison failed
     argument: Any
     result: Any  # of a read
     key: Hashable
@@ -34,39 +34,39 @@ class Call:
 
     @property
     def reads(self) -> bool:
-        """Whether it is a read that returned something to judge."""
+        """Whether this is a completed read with a result to check."""
         return self.name == "read" and self.result is not UNREAD and self.complete_ns is not None
 
     @property
     def dequeues(self) -> bool:
-        """Whether it is a dequeue that was answered; None: the queue was empty."""
+        """Whether this is a successful dequeue; a result of None means an empty queue."""
         return self.name == "dequeue" and self.outcome is Outcome.OK
 
 
 @dataclass(slots=True)
 class Calls:
     calls: list[Call] = field(default_factory=list)
-    notes: list[str] = field(default_factory=list)  # what was left out, and why
-    start: Any = None  # what an object holds at first, as far as the format says
+    notes: list[str] = field(default_factory=list)  # skipped records, with the reason
+    start: Any = None  # initial value of an object, if the format defines one
 
 
-begun: Callable[[Call], tuple[int, int]] = attrgetter("invoke_ns", "line")  # sorts calls
-Told: TypeAlias = Callable[[], Witness]  # how an object contradicts itself, worded when shown
+begun: Callable[[Call], tuple[int, int]] = attrgetter("invoke_ns", "line")  # sort key
+Told: TypeAlias = Callable[[], Witness]  # builds the witness of a violation on demand
 
 
 def witness(text: str, shown: Iterable[Call]) -> Witness:
-    """Return a witness with the calls that prove it, the one that shows it first."""
-    first, *others = {id(each): each for each in shown}.values()
+    """Return a witness of the calls in ``shown``, which begins with the violating call."""
+    first, *others = {id(call): call for call in shown}.values()
     return Witness(
         text,
         None if first.key is None else str(first.key),
-        [each.line for each in (first, *others)],
+        [call.line for call in (first, *others)],
         first.invoke_ns,
     )
 
 
 def first_sentence(found: Witness) -> str:
-    """Return what went wrong, without its explanation."""
+    """Return the first sentence of a witness: the violation without its explanation."""
     return re.split(r"\. (?=[A-Z0-9\"\[{:])", found.words, maxsplit=1)[0].rstrip(".")
 
 
@@ -85,24 +85,24 @@ _VERBS = {
 
 
 def told(call: Call, *, had: bool = False, what: str | None = None) -> str:
-    """Return 'process 3 read 5 from "x" (lines 17, 20)', or what it "had read" by then.
+    """Describe a call: 'process 3 read 5 from "x" (lines 17, 20)'; with ``had``, "had read".
 
-    ``what`` stands for a value that is long.
+    ``what`` replaces the value in the text, for values that are too long to show.
     """
     verb = _VERBS.get(call.name, ("ran", "run"))[had]
     if call.name in ("acquire", "release"):
-        did = f"{verb}{on('', call) or ' the lock'}"
+        action = f"{verb}{on('', call) or ' the lock'}"
     elif call.name in ("cas", "refused"):
         expected, new = map(in_words, call.argument)
-        did = f"{verb}{on('', call) or ' the value'} from {expected} to {new}"
+        action = f"{verb}{on('', call) or ' the value'} from {expected} to {new}"
     else:
-        takes = call.name in ("read", "dequeue")
-        value = what or in_words(call.result if takes else call.argument)
-        did = f"{verb} {value}{on(' from' if takes else ' to', call)}"
+        returns_value = call.name in ("read", "dequeue")
+        value = what or in_words(call.result if returns_value else call.argument)
+        action = f"{verb} {value}{on(' from' if returns_value else ' to', call)}"
         if call.name == "write" and call.argument is None:
-            did = f"deleted{on('', call) or ' the value'}"
+            action = f"deleted{on('', call) or ' the value'}"
     unknown = "" if call.complete_ns is not None else ", outcome unknown"
-    return f"{who(call)} {'had ' if had else ''}{did} ({lines(call)}{unknown})"
+    return f"{who(call)} {'had ' if had else ''}{action} ({lines(call)}{unknown})"
 
 
 def who(call: Call) -> str:
@@ -117,10 +117,10 @@ def lines(call: Call) -> str:
 
 
 def on(words: str, call: Call) -> str:
-    """Return ' from "x"' for " from", nothing where the history has only one object."""
+    """Return ' from "x"' for " from", or "" if the history has only one object."""
     return "" if call.key is None else f"{words} {in_words(call.key)}"
 
 
 def ended_before(one: Call | None, other: Call) -> bool:
-    """Return whether ``one`` had surely ended when ``other`` began."""
+    """Return whether ``one`` definitely completed before ``other`` was invoked."""
     return one is not None and one.complete_ns is not None and one.complete_ns < other.invoke_ns

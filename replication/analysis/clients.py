@@ -38,12 +38,12 @@ def causes(view: View) -> list[str]:
     if not any(operation.replicas for operation in view.operations):
         return []
     explainers = {"disk": _slow_disk_cause, "loss": _forwarding_cause, "delay": _forwarding_cause}
-    found = (
+    sentences = (
         explainers[fault.kind](view, fault)
         for fault in view.history.faults
         if fault.kind in explainers and fault.effective and not fault.takes_down
     )
-    return [cause for cause in (*found, _strict_quorum_cause(view)) if cause]
+    return [cause for cause in (*sentences, _strict_quorum_cause(view)) if cause]
 
 
 def _strict_quorum_cause(view: View) -> str | None:

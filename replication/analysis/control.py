@@ -7,7 +7,7 @@ from replication.analysis.findings import SideFindings
 from replication.analysis.measures import measure
 from replication.plan.measures import FIELD, Measure, Unit, find_measure
 
-# Without any cause, two runs differ by about this much.
+# Thresholds of run-to-run noise: smaller differences are not attributed to the faults.
 RATIO_MIN = 1.25
 SUCCESS_RATE_DIFFERENCE_MIN = 0.01
 STANDARD_DEVIATIONS_MIN = 2
@@ -28,8 +28,8 @@ def headline_metrics(template: str, asked: Sequence[str] = ()) -> list[Measure]:
         for field in FIELD.finditer(template)
         if not template[: field.start()].endswith("} of ") and not field[1].startswith("baseline-")
     ]
-    found = (find_measure(name) for name in names or asked)
-    return list(dict.fromkeys(metric for metric in found if metric is not None))
+    metrics = (find_measure(name) for name in names or asked)
+    return list(dict.fromkeys(metric for metric in metrics if metric is not None))
 
 
 def differs(metric: Measure, value: float | None, control: float | None) -> bool:

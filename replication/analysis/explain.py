@@ -1,4 +1,4 @@
-"""Explains a violation: its causes as far as the history shows them, and a picture."""
+"""Explains a violation with the causes that the history shows and a timeline diagram."""
 
 from collections.abc import Iterator, Sequence
 from itertools import accumulate, islice
@@ -16,24 +16,24 @@ from replication.history import Operation, OperationKind, Outcome
 BARS_MAX = 14
 _CAUSES_MAX = 10
 _EVENTS_MAX = 4
-_ORDERED_MAX = 2_000  # with more operations on the key, no points are computed
+_ORDERED_MAX = 2_000  # with more operations on the key, no linearization points are computed
 _STEPS_MAX = 20_000
 _WORDS_CHARACTERS_MAX = 24
 
 
 def explain(view: View, witness: Witness) -> None:
     """Add causes and a picture to ``witness``, as far as the history shows them."""
-    shown = [view.by_index[each] for each in witness.operations if each in view.by_index]
+    shown = [view.by_index[index] for index in witness.operations if index in view.by_index]
     if shown:
-        # The last operation to end shows what went wrong.
-        last = max(shown, key=lambda each: (each.complete_ns or each.invoke_ns, each.index))
+        # The operation that completes last exposes the violation.
+        last = max(shown, key=lambda op: (op.complete_ns or op.invoke_ns, op.index))
         witness.causes = list(_causes(view, shown, last))[:_CAUSES_MAX]
         witness.picture = _picture(view, shown, last)
 
 
 def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator[str]:
-    """Yield sentences: the node that answered, what it had missed, and what happened between."""
-    start_ns = min(each.invoke_ns for each in shown)
+    """Yield sentences on the responding node, the writes it missed, and faults and events."""
+    start_ns = min(op.invoke_ns for op in shown)
     end_ns = last.complete_ns or last.invoke_ns
     if last.node is not None:
         yield from _who_answered(view, last, last.node)
@@ -43,35 +43,40 @@ def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator
     for write in shown:
         if write.kind.is_write and write is not last and write.write_id not in returned:
             yield from _not_among(view, write, last)
-    nodes = dict.fromkeys(node for each in (last, *shown) for node in (*each.replicas, each.node))
+    nodes = dict.fromkeys(node for op in (last, *shown) for node in (*op.replicas, op.node))
     for window in view.faults:
         if window.meets(start_ns, end_ns):
-            done = (words.fault_on(view, node, window) for node in nodes if node is not None)
-            told = [f"{each} (fault {window.fault.number})." for each in done if each is not None]
-            yield from told[:1] if window.fault.sides else told  # the other side would say the same
+            effects = (words.fault_on(view, node, window) for node in nodes if node is not None)
+            sentences = [
+                f"{effect} (fault {window.fault.number})."
+                for effect in effects
+                if effect is not None
+            ]
+            # The other side of a partition would only repeat the first sentence.
+            yield from sentences[:1] if window.fault.sides else sentences
     yield from _events(view, shown, start_ns)
 
 
 def _who_answered(view: View, last: Operation, node: str) -> Iterator[str]:
-    """Return the role of the node that answered, and whether another led by then."""
+    """Yield the role of the responding node, and any newer leader elected by then."""
     turn = view.once(roles).at(node, last.invoke_ns)
     term = last.term or (0 if turn is None else turn.term)
     if turn is None or not term:
         return
-    what = "served the read" if last.kind is OperationKind.GET else "answered"
+    action = "served the read" if last.kind is OperationKind.GET else "answered"
     elected = view.once(roles).elected_after(-1, above_term=term)
     although = ""
-    # One that was elected while the operation was under way may have come after the answer.
+    # A leader elected while the operation was in flight may have been elected after the response.
     if elected is not None and elected.node != node and elected.at_ns <= last.invoke_ns:
         at = words.moment(view, elected.at_ns)
         although = f", although {elected.node} had been elected in term {elected.term} at {at}"
-    yield f"{node}, {turn.role} in term {term}, {what}{although}."
+    yield f"{node}, {turn.role} in term {term}, {action}{although}."
 
 
 def _not_among(view: View, write: Operation, last: Operation) -> Iterator[str]:
-    """Say that no replica asked had acknowledged the write (R + W <= N)."""
-    asked, holders = last.replicas, write.replicas
-    if asked and holders and not set(holders) & set(asked) and write.complete_ns is not None:
+    """Yield a sentence if no queried replica had acknowledged the write (R + W <= N)."""
+    queried, holders = last.replicas, write.replicas
+    if queried and holders and not set(holders) & set(queried) and write.complete_ns is not None:
         yield (
             f"None of the nodes asked had acknowledged {write.write_id}; {words.listed(holders)} "
             f"had, by {words.moment(view, write.complete_ns)}."
@@ -79,10 +84,10 @@ def _not_among(view: View, write: Operation, last: Operation) -> Iterator[str]:
 
 
 def _events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[str]:
-    """Yield what nodes reported about the writes in question."""
-    ids = {each.write_id for each in shown if each.write_id is not None}
-    later = (each for each in view.events if each.time_ns >= start_ns)
-    for event in islice((each for each in later if _names(each.fields, ids)), _EVENTS_MAX):
+    """Yield a sentence for each node event that mentions one of the witness's writes."""
+    ids = {op.write_id for op in shown if op.write_id is not None}
+    later = (event for event in view.events if event.time_ns >= start_ns)
+    for event in islice((event for event in later if _names(event.fields, ids)), _EVENTS_MAX):
         yield f"At {words.moment(view, event.time_ns)} {event.node} {words.event(event)}."
 
 
@@ -90,42 +95,42 @@ def _names(value: Any, ids: set[str]) -> bool:
     """Return whether a field of an event, or something inside it, is one of ``ids``."""
     if isinstance(value, dict):
         value = list(value.values())
-    return any(_names(each, ids) for each in value) if isinstance(value, list) else value in ids
+    return any(_names(item, ids) for item in value) if isinstance(value, list) else value in ids
 
 
 def _picture(view: View, shown: Sequence[Operation], last: Operation) -> WitnessPicture:
-    start_ns = min(each.invoke_ns for each in shown)
-    end_ns = max(each.complete_ns or each.invoke_ns for each in shown)
+    start_ns = min(op.invoke_ns for op in shown)
+    end_ns = max(op.complete_ns or op.invoke_ns for op in shown)
     margin_ns = max((end_ns - start_ns) // 12, 1_000)
-    proof = {each.index for each in shown}
-    keys = {each.key for each in shown}
-    around = [
-        each
+    proof = {op.index for op in shown}
+    keys = {op.key for op in shown}
+    concurrent = [
+        op
         for key in keys
-        for each in view.by_key[key]
-        if each.index not in proof
-        and each.outcome is not Outcome.FAIL
-        and each.invoke_ns <= end_ns
-        and (each.complete_ns or end_ns) >= start_ns
+        for op in view.by_key[key]
+        if op.index not in proof
+        and op.outcome is not Outcome.FAIL
+        and op.invoke_ns <= end_ns
+        and (op.complete_ns or end_ns) >= start_ns
     ]
-    around.sort(
-        key=lambda each: (min(abs(each.invoke_ns - one.invoke_ns) for one in shown), each.index)
+    concurrent.sort(
+        key=lambda op: (min(abs(op.invoke_ns - other.invoke_ns) for other in shown), op.index)
     )
-    room = max(BARS_MAX - len(shown), 0)
-    hidden = len(around) - room
+    free_bars = max(BARS_MAX - len(shown), 0)
+    hidden = len(concurrent) - free_bars
     points = _points(view, last, end_ns) if len(keys) == 1 else {}
     start_ns, end_ns = start_ns - margin_ns, end_ns + margin_ns
     return WitnessPicture(
         start_ns,
         end_ns,
         [
-            _bar(each, each.index in proof, points.get(each.index), end_ns)
-            for each in sorted([*shown, *around[:room]], key=begun)
+            _bar(op, op.index in proof, points.get(op.index), end_ns)
+            for op in sorted([*shown, *concurrent[:free_bars]], key=begun)
         ],
         [
-            WitnessBand(each.fault.number, each.fault.words, each.start_ns, each.end_ns)
-            for each in view.faults
-            if each.meets(start_ns, end_ns)
+            WitnessBand(window.fault.number, window.fault.words, window.start_ns, window.end_ns)
+            for window in view.faults
+            if window.meets(start_ns, end_ns)
         ],
         f"{words.plural(hidden, 'further operation')} not drawn" if hidden > 0 else "",
     )
@@ -156,20 +161,21 @@ def _did(each: Operation) -> str:
 
 
 def _points(view: View, last: Operation, end_ns: int) -> dict[int, int]:
-    """Return when each operation up to the violation may have taken effect, except the last read.
+    """Return linearization points for the operations up to the violation, except the last read.
 
-    Without that read the others often fit one order, and it then shows what the read had to see.
+    Without that read the others are often linearizable, and their order shows which value the read
+    should have returned.
     """
     possible = [
-        each
-        for each in view.once(registers).operations.get(last.key, [])
-        if each.invoke_ns <= end_ns and each.outcome is not Outcome.FAIL
+        op
+        for op in view.once(registers).operations.get(last.key, [])
+        if op.invoke_ns <= end_ns and op.outcome is not Outcome.FAIL
     ]
-    there = {each.write_id for each in possible if each.kind.is_write} | {None}
+    write_ids = {op.write_id for op in possible if op.kind.is_write} | {None}
     ordered = [
-        each
-        for each in possible
-        if each.kind.is_write or (each is not last and version_read(each) in there)
+        op
+        for op in possible
+        if op.kind.is_write or (op is not last and version_read(op) in write_ids)
     ]
     if not ordered or len(ordered) > _ORDERED_MAX:
         return {}
@@ -177,5 +183,7 @@ def _points(view: View, last: Operation, end_ns: int) -> dict[int, int]:
     order = search(steps, model, Budget(_STEPS_MAX))
     if order.verdict is not Verdict.VALID:
         return {}
-    moments = accumulate((steps[each].invoke_ns for each in order.placed), max)
-    return {ordered[each].index: at for each, at in zip(order.placed, moments, strict=True)}
+    points_ns = accumulate((steps[index].invoke_ns for index in order.placed), max)
+    return {
+        ordered[index].index: at_ns for index, at_ns in zip(order.placed, points_ns, strict=True)
+    }

@@ -1,28 +1,28 @@
-"""The failover ledger: what each fault cost, step by step, and what the timeouts predict.
+"""Failover reports: the recovery steps after each fault, and the time that the timeouts predict.
 
-There is one ledger per kill, stop, restart, pause and partition, and for other faults that cost a
-leader its place. A leaderless side has no elections, so its ledger has fewer steps.
+There is one report per kill, stop, restart, pause and partition, and for any other fault that
+causes a leader change. A leaderless side has no elections, so its report has fewer steps.
 
 - *detected*: another node starts the first election after the fault, pre-votes included; on a
-  leaderless side, a node outside the fault suspects one inside it.
-- *elected*: a node leads in a higher term than the leader at the fault.
+  leaderless side, an unaffected node suspects an affected one.
+- *elected*: a node becomes leader in a higher term than the leader at the time of the fault.
 - *clients redirected*: a client sends the first operation that the new leader serves.
-- *first acknowledged write*: the first one that the new term acknowledged, by the end of the write;
-  without an election, the first that was invoked after the fault. An answer that was in flight at
-  the fault proves no recovery.
-- *back to 95 %*: from then on the service did what it had done before the fault (``recovery``).
+- *first acknowledged write*: the first write to complete in the new term; without an election, the
+  first that was invoked after the fault. A response that was in flight at the time of the fault
+  does not prove recovery.
+- *back to 95 %*: the service is back to 95 % of its level before the fault (``recovery``).
 
-**Prediction.** A leader's death is noticed when the first follower times out. Each of the k
+**Prediction.** A leader failure is detected when the first follower times out. Each of the k
 followers draws its timeout uniformly from [min, max) when it last hears from the leader (Raft
-§5.2), so the first one ends after min + (max - min) / (k + 1) on average. If ``priority`` makes
-some followers wait longer, only those with the shortest wait count.
+§5.2), so the first timeout expires after min + (max - min) / (k + 1) on average. If ``priority``
+makes some followers wait longer, only those with the shortest wait count.
 
-The leader was last heard with its last heartbeat or its last write, whichever was later. The time
-since a heartbeat is uniform in [0, heartbeat), the time since a write exponential with the mean gap
-between writes. The smaller of both is taken as uniform with the same mean.
+The leader's last message was its last heartbeat or its last write, whichever was later. The time
+since a heartbeat is uniform in [0, heartbeat), and the time since a write is exponential with the
+mean gap between writes. Their minimum is approximated as uniform with the same mean.
 
-If a leader can send but not receive, its followers do not miss it. With check-quorum or a lease it
-gives up after that time, and is missed from then on.
+If a leader can send but not receive, its followers do not time out. With check-quorum or a lease it
+steps down after that interval, and the followers' timeouts run from then on.
 """
 
 from collections.abc import Sequence
@@ -47,38 +47,39 @@ from replication.analysis.records.service import (
 from replication.analysis.view import FAIL, OK, UNKNOWN, Mask, Times, View, Window, end_ns, ended
 from replication.history import NodeEvent, Operation, Outcome
 
-RATE_NS = 2_000_000_000  # the load before the fault that shows how often it wrote
-PICTURES_MAX = 6  # for the first faults; each adds a hundred kilobytes to the page
-DROPPED_MAX = 1_000  # write ids named
+RATE_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
+PICTURES_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
+DROPPED_MAX = 1_000  # ids of dropped writes listed in a report
 
 
 def detection_ns(
     timeout_min_ns: int, timeout_max_ns: int, unheard_ns: float, followers: int
 ) -> tuple[float, float, float]:
-    """Return when a death is noticed: the mean, and the limits of the middle 90 %.
+    """Return the failure detection time: its mean, 5th percentile and 95th percentile.
 
-    That is M - H: M the smallest of this many draws from [min, max), H uniform in [0, unheard).
+    The detection time is M - H, where M is the minimum of ``followers`` draws from [min, max) and H
+    is uniform in [0, unheard).
     """
     width_ns, draws = max(timeout_max_ns - timeout_min_ns, 1e-9), followers + 1
 
     def area(until: NDArray[np.float64]) -> NDArray[np.float64]:
-        """Return the integral of P(M <= m) = 1 - (1 - z)^k for m up to each of the moments."""
+        """Return the integral of P(M <= m) = 1 - (1 - z)^k for m up to each value of ``until``."""
         z = np.clip((until - timeout_min_ns) / width_ns, 0, 1)
         beyond = np.maximum(until - timeout_max_ns, 0)
         return width_ns * (z - (1 - (1 - z) ** draws) / draws) + beyond
 
     after = np.linspace(timeout_min_ns - unheard_ns, timeout_max_ns, 10_000)
-    share = (area(after + unheard_ns) - area(after)) / unheard_ns  # noticed by then: P(M - H <= t)
-    low_ns, high_ns = np.interp((0.05, 0.95), share, after)
+    cdf = (area(after + unheard_ns) - area(after)) / unheard_ns  # CDF: P(M - H <= t)
+    low_ns, high_ns = np.interp((0.05, 0.95), cdf, after)
     return timeout_min_ns + width_ns / draws - unheard_ns / 2, float(low_ns), float(high_ns)
 
 
 def heard_before_ns(heartbeat_ns: int, write_gap_ns: int | None) -> float:
-    """Return the mean time since a leader was last heard: the smaller of both, see above."""
+    """Return the mean time since the leader's last heartbeat or write (see module docstring)."""
     if write_gap_ns is None:
         return heartbeat_ns / 2
-    share = write_gap_ns / heartbeat_ns
-    return write_gap_ns * (1.0 - share * (1.0 - exp(-1.0 / share)))
+    ratio = write_gap_ns / heartbeat_ns
+    return write_gap_ns * (1.0 - ratio * (1.0 - exp(-1.0 / ratio)))
 
 
 def predicted(
@@ -86,9 +87,9 @@ def predicted(
 ) -> FailoverPrediction | None:
     """Return the predicted time of a failover at ``at_ns``; None without timeouts or followers.
 
-    ``deaf``: the leader can send but not receive. A round of votes takes about as long as a write:
-    there and back, and one sync. So it is the median of the writes before the fault, and twice that
-    with pre-votes (dissertation §9.6).
+    ``deaf`` means that the leader can send but not receive. A round of votes takes about as long as
+    a write: one round trip and one fsync. So an election is estimated as the median write latency
+    before the fault, and twice that with pre-votes (dissertation §9.6).
     """
     election = view.history.promises.election
     if election is None or election.manual or not followers:
@@ -96,24 +97,24 @@ def predicted(
     resigned_ns = election.resigns_after_ns if deaf else 0
     if resigned_ns is None:
         return None
-    # By priority a follower waits longer by one such interval for each node before it.
+    # With priorities, a follower waits an extra (max - min) for each node ranked before it.
     names, low, high = election.priority, election.timeout_min_ns, election.timeout_max_ns
-    ranks = [names.index(each) if each in names else len(names) for each in followers]
-    first, longer_ns = ranks.count(min(ranks)), min(ranks) * (high - low)
+    ranks = [names.index(follower) if follower in names else len(names) for follower in followers]
+    contenders, longer_ns = ranks.count(min(ranks)), min(ranks) * (high - low)
     low, high = low + longer_ns, high + longer_ns
     gap_ns = None if deaf else _write_gap_ns(view, at_ns)
     heard_ns = heard_before_ns(election.heartbeat_ns, gap_ns)
     round_ns = _median_write_ns(view, at_ns) if election.rounds else None
     unheard_ns = max(round(2 * heard_ns), 1)
     detected_ns, soon_ns, late_ns = (
-        resigned_ns + round(each) for each in detection_ns(low, high, unheard_ns, first)
+        resigned_ns + round(time_ns) for time_ns in detection_ns(low, high, unheard_ns, contenders)
     )
     return FailoverPrediction(
         detected_ns=detected_ns,
         detected_low_ns=soon_ns,
         detected_high_ns=late_ns,
         elected_ns=None if round_ns is None else detected_ns + election.rounds * round_ns,
-        followers=first,
+        followers=contenders,
         timeout_min_ns=low,
         timeout_max_ns=high,
         heartbeat_ns=election.heartbeat_ns,
@@ -126,26 +127,26 @@ def predicted(
 
 
 def _write_gap_ns(view: View, before_ns: int) -> int | None:
-    loaded = view.columns
+    columns = view.columns
     begin_ns = max(view.history.load_start_ns, before_ns - RATE_NS)
-    chosen = loaded.write & loaded.ok
-    chosen &= (loaded.complete >= begin_ns) & (loaded.complete < before_ns)
-    count = int(np.count_nonzero(chosen))
+    selected = columns.write & columns.ok
+    selected &= (columns.complete >= begin_ns) & (columns.complete < before_ns)
+    count = int(np.count_nonzero(selected))
     return (before_ns - begin_ns) // count if count else None
 
 
 def _median_write_ns(view: View, before_ns: int) -> int | None:
-    loaded = view.columns
-    chosen = loaded.write & loaded.ok & (loaded.complete < before_ns)
-    taken = np.sort(loaded.complete[chosen] - loaded.invoke[chosen])
-    return nearest_rank(taken, 0.5) if len(taken) else None
+    columns = view.columns
+    selected = columns.write & columns.ok & (columns.complete < before_ns)
+    latencies_ns = np.sort(columns.complete[selected] - columns.invoke[selected])
+    return nearest_rank(latencies_ns, 0.5) if len(latencies_ns) else None
 
 
 @dataclass(slots=True)
 class _Case:
     window: Window
     until_ns: int  # the next fault on the leader, or the end of the history
-    leader: str | None = None  # at the fault, if it was affected
+    leader: str | None = None  # the leader at the time of the fault, if the fault affected it
     term: int = 0
 
     @property
@@ -158,50 +159,50 @@ class _Case:
 
 
 def failovers(view: View) -> list[Failover]:
-    """Return a ledger for every fault that has one, in order of time."""
-    found: list[Failover] = []
+    """Return a report for each fault that disables nodes or changes the leader, in time order."""
+    reports: list[Failover] = []
     cases = []
     for window in view.faults:
         cases.append(_Case(window, max(view.history.settle_end_ns, window.end_ns)))
-        led = view.once(roles).leader_at(window.start_ns - 1)
-        if led is not None and led.node in struck_nodes(view, window):
-            cases[-1].leader, cases[-1].term = led.node, led.term
+        leader_turn = view.once(roles).leader_at(window.start_ns - 1)
+        if leader_turn is not None and leader_turn.node in struck_nodes(view, window):
+            cases[-1].leader, cases[-1].term = leader_turn.node, leader_turn.term
     for case, following in pairwise([case for case in cases if case.leader is not None]):
         case.until_ns = following.at_ns
     for case in cases:
         elected = _elected(view, case)
         if elected is not None or disables(case.window.fault):
-            found.append(_ledger(view, case, elected))
-    for ledger in found[PICTURES_MAX:]:
-        ledger.picture = None
-    return found
+            reports.append(_ledger(view, case, elected))
+    for report in reports[PICTURES_MAX:]:
+        report.picture = None
+    return reports
 
 
 def _elected(view: View, case: _Case) -> Turn | None:
     if case.leader is None:
         return None
-    found = view.once(roles).elected_after(case.at_ns, above_term=case.term)
-    return None if found is None or found.at_ns >= case.until_ns else found
+    turn = view.once(roles).elected_after(case.at_ns, above_term=case.term)
+    return None if turn is None or turn.at_ns >= case.until_ns else turn
 
 
 def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
-    leads, fault = view.history.promises.has_leader, case.window.fault
-    ledger = Failover(fault.number, fault.words)
-    ledger.left_the_leader_alone = leads and case.leader is None
+    has_leader, fault = view.history.promises.has_leader, case.window.fault
+    report = Failover(fault.number, fault.words)
+    report.left_the_leader_alone = has_leader and case.leader is None
 
     def add(name: str, at_ns: int | None, detail: str = "") -> None:
         after_ns = None if at_ns is None else at_ns - case.at_ns
-        ledger.steps.append(FailoverStep(name, at_ns, after_ns, detail))
+        report.steps.append(FailoverStep(name, at_ns, after_ns, detail))
 
     detected = _detected(view, case)
     if detected is None:
         add("detected", None, "not seen from outside" if view.history.polled_every_ns else "")
     else:
         add("detected", detected.time_ns, _missed(detected))
-    if leads and elected is not None:
+    if has_leader and elected is not None:
         add("elected", elected.at_ns, f"{elected.node} in term {elected.term}")
         add("clients redirected", *_redirected(view, case, elected))
-    elif leads:
+    elif has_leader:
         add("elected", None)
         add("clients redirected", None)
     write = _first_write(view, case, elected)
@@ -210,38 +211,38 @@ def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
         "first acknowledged write", at_ns, f"{write.write_id}{words.served(write)}" if write else ""
     )
     add("back to 95 %", *recovery(view, case.window, at_ns))
-    _count(view, case, ledger, max(case.window.end_ns, at_ns or 0))
-    # After a fault on the leader up to the next fault, since its return may cost an election too.
+    _count(view, case, report, max(case.window.end_ns, at_ns or 0))
+    # If the leader was affected, count until the next fault: its return may cause an election too.
     until_ns = case.window.end_ns if case.leader is None else case.until_ns
-    found = elections(view, case.at_ns, until_ns, case.term)
-    ledger.elections, ledger.pre_votes = found.elections, found.pre_votes
-    ledger.split_votes = found.split_votes
+    counts = elections(view, case.at_ns, until_ns, case.term)
+    report.elections, report.pre_votes = counts.elections, counts.pre_votes
+    report.split_votes = counts.split_votes
     if case.leader is not None:
-        ledger.terms = found.terms
-        _follow_old_leader(view, case, case.leader, ledger)
-        ledger.old_leader = case.leader
-        ledger.took_the_majority = not fault.sides and case.leader not in fault.nodes
-        ledger.handed_over = _handed_over(view, detected)
+        report.terms = counts.terms
+        _follow_old_leader(view, case, case.leader, report)
+        report.old_leader = case.leader
+        report.took_the_majority = not fault.sides and case.leader not in fault.nodes
+        report.handed_over = _handed_over(view, detected)
         if disables(fault) and not _was_silent_before(view, case):
-            touched = struck_nodes(view, case.window)
-            followers = [each for each in view.history.nodes if each not in touched]
-            ledger.prediction = predicted(view, case.at_ns, followers, fault.deafens)
-    ledger.picture = pictures.failover(view, case.at_ns, case.until_ns, ledger.steps)
-    return ledger
+            affected = struck_nodes(view, case.window)
+            followers = [node for node in view.history.nodes if node not in affected]
+            report.prediction = predicted(view, case.at_ns, followers, fault.deafens)
+    report.picture = pictures.failover(view, case.at_ns, case.until_ns, report.steps)
+    return report
 
 
 def _detected(view: View, case: _Case) -> NodeEvent | None:
-    """Return the event by which another node first showed that it missed one."""
-    stood = [
+    """Return the first event that shows another node detecting the failure."""
+    candidacies = [
         event for event in view.told("election_started") if case.leader not in (None, event.node)
     ]
     suspected = [event for event in view.told("peer_suspected") if _suspects(case, event)]
-    found = (event for event in (*stood, *suspected) if case.lasts(event))
-    return min(found, key=lambda event: (event.time_ns, event.node), default=None)
+    events = (event for event in (*candidacies, *suspected) if case.lasts(event))
+    return min(events, key=lambda event: (event.time_ns, event.node), default=None)
 
 
 def _suspects(case: _Case, event: NodeEvent) -> bool:
-    """Return whether a node outside the fault suspects one inside it, while it lasts."""
+    """Return whether an unaffected node suspects an affected one during the fault."""
     fault, peer = case.window.fault, event.fields.get("peer")
     if event.time_ns > case.window.end_ns and not fault.momentary:
         return False
@@ -252,26 +253,26 @@ def _suspects(case: _Case, event: NodeEvent) -> bool:
 
 def _missed(event: NodeEvent) -> str:
     silence_ns = event.number("silence_ns")
-    heard = f" after {words.duration_ns(silence_ns)} of silence" if silence_ns else ""
+    silence = f" after {words.duration_ns(silence_ns)} of silence" if silence_ns else ""
     if event.name == "peer_suspected":
-        return f"{event.node} suspected {event.fields.get('peer')}{heard}"
-    return f"{event.node} stood for election{heard}"
+        return f"{event.node} suspected {event.fields.get('peer')}{silence}"
+    return f"{event.node} stood for election{silence}"
 
 
 def _redirected(view: View, case: _Case, elected: Turn) -> tuple[int | None, str]:
-    """Return when the first client used the new leader, and by when every client had."""
-    turned: dict[str, int] = {}  # by client: when it first used the new leader
-    for each in view.columns.operations:
-        if each.node == elected.node and each.outcome is Outcome.OK:
-            sent_ns = each.invoke_ns if each.turned_ns is None else each.turned_ns
+    """Return when the first client switched to the new leader, and a text on all clients."""
+    switched_ns: dict[str, int] = {}  # by client: when it first used the new leader
+    for op in view.columns.operations:
+        if op.node == elected.node and op.outcome is Outcome.OK:
+            sent_ns = op.invoke_ns if op.turned_ns is None else op.turned_ns
             if elected.at_ns <= sent_ns < case.until_ns:
-                turned[each.client] = min(sent_ns, turned.get(each.client, sent_ns))
-    if not turned:
+                switched_ns[op.client] = min(sent_ns, switched_ns.get(op.client, sent_ns))
+    if not switched_ns:
         return None, ""
-    first = min(turned, key=lambda client: (turned[client], client))
-    last = words.moment(view, max(turned.values()))
-    told = f"; {len(turned)} clients by {last}" if len(turned) > 1 else ""
-    return turned[first], f"{first} switched to {elected.node}{told}"
+    first = min(switched_ns, key=lambda client: (switched_ns[client], client))
+    last = words.moment(view, max(switched_ns.values()))
+    suffix = f"; {len(switched_ns)} clients by {last}" if len(switched_ns) > 1 else ""
+    return switched_ns[first], f"{first} switched to {elected.node}{suffix}"
 
 
 def _first_write(view: View, case: _Case, elected: Turn | None) -> Operation | None:
@@ -282,44 +283,44 @@ def _first_write(view: View, case: _Case, elected: Turn | None) -> Operation | N
             return write.term > case.term
         return end_ns(write) >= elected.at_ns
 
-    loaded = view.columns
-    later = np.flatnonzero(loaded.write & loaded.ok & (loaded.complete > case.at_ns))
-    found = (loaded.operations[index] for index in later.tolist())
-    return min((each for each in found if proves_recovery(each)), key=ended, default=None)
+    columns = view.columns
+    later = np.flatnonzero(columns.write & columns.ok & (columns.complete > case.at_ns))
+    writes = (columns.operations[index] for index in later.tolist())
+    return min((write for write in writes if proves_recovery(write)), key=ended, default=None)
 
 
 def _count(view: View, case: _Case, ledger: Failover, end_ns: int) -> None:
-    """Count what was in flight or due from the fault to ``end_ns``, and the outages.
+    """Count the operations in flight or due from the fault to ``end_ns``, and the outages.
 
-    That is during the fault, or until the first acknowledged write if that came later.
+    ``end_ns`` is the end of the fault, or the first acknowledged write if that came later.
     """
-    loaded = view.columns
-    inside = (loaded.complete >= case.at_ns) & (loaded.intended <= end_ns)
+    columns = view.columns
+    inside = (columns.complete >= case.at_ns) & (columns.intended <= end_ns)
 
     def count(among: Mask) -> list[int]:
         """Return how many were acknowledged, failed, of unknown outcome, and redirected."""
-        masks = (*(loaded.outcome == code for code in (OK, FAIL, UNKNOWN)), loaded.redirects > 0)
-        return [int(np.count_nonzero(among & each)) for each in masks]
+        masks = (*(columns.outcome == code for code in (OK, FAIL, UNKNOWN)), columns.redirects > 0)
+        return [int(np.count_nonzero(among & mask)) for mask in masks]
 
     _, ledger.failed, ledger.unknown, ledger.redirected = count(inside)
     ledger.by_side = [
-        PartitionSide(words.listed(side), *count(inside & loaded.of(side)))
+        PartitionSide(words.listed(side), *count(inside & columns.of(side)))
         for side in case.window.fault.sides
     ]
-    ledger.write_outage_ns = _outage(view, case, loaded.write)
-    ledger.read_outage_ns = _outage(view, case, ~loaded.write)
+    ledger.write_outage_ns = _outage(view, case, columns.write)
+    ledger.read_outage_ns = _outage(view, case, ~columns.write)
 
 
 def _outage(view: View, case: _Case, kind: Mask) -> int:
     """Return the longest outage that includes the fault or began during it."""
     history = view.history
-    found = outages(
+    all_outages = outages(
         view, kind & view.columns.measured, history.measure_start_ns, history.load_end_ns
     )
     return max(
         (
             outage.duration_ns
-            for outage in found
+            for outage in all_outages
             if outage.end_ns > case.at_ns and outage.start_ns <= case.window.end_ns
         ),
         default=0,
@@ -327,10 +328,10 @@ def _outage(view: View, case: _Case, kind: Mask) -> int:
 
 
 def _follow_old_leader(view: View, case: _Case, leader: str, ledger: Failover) -> None:
-    """Note what the old leader had to drop, and when it followed a later one."""
-    gone_ns = _started_again_ns(view, case)
+    """Record the old leader's truncated entries, and when it followed a newer leader."""
+    restarted_ns = _started_again_ns(view, case)
     for turn in view.once(roles).turns.get(leader, []):
-        later = gone_ns <= turn.at_ns < case.until_ns and turn.term > case.term
+        later = restarted_ns <= turn.at_ns < case.until_ns and turn.term > case.term
         if later and turn.role == "follower" and turn.leader not in ("", leader):
             ledger.old_leader_returned_ns = turn.at_ns
             ledger.old_leader_returned_after_ns = turn.at_ns - case.at_ns
@@ -338,23 +339,25 @@ def _follow_old_leader(view: View, case: _Case, leader: str, ledger: Failover) -
     truncations = [
         event for event in view.told("log_truncated") if event.node == leader and case.lasts(event)
     ]
-    dropped = [each.write_id or "" for event in truncations for each in dropped_writes(view, event)]
+    dropped = [
+        write.write_id or "" for event in truncations for write in dropped_writes(view, event)
+    ]
     ledger.truncated_entries = sum(event.number("entries") for event in truncations)
     ledger.truncated_acknowledged = len(dropped)
     ledger.dropped_acknowledged = dropped[:DROPPED_MAX]
 
 
 def _started_again_ns(view: View, case: _Case) -> int:
-    """Return when the old leader was started again, if it had ended."""
+    """Return when the old leader restarted, or the time of the fault if it did not."""
     fault = case.window.fault
-    started = [each.time_ns for each in view.told("node_started") if each.node == case.leader]
+    started = [event.time_ns for event in view.told("node_started") if event.node == case.leader]
     if not fault.takes_down and fault.kind != "restart":
         return case.at_ns
-    return min((each for each in started if each > case.at_ns), default=case.at_ns)
+    return min((at_ns for at_ns in started if at_ns > case.at_ns), default=case.at_ns)
 
 
 def _handed_over(view: View, detected: NodeEvent | None) -> bool:
-    """Return whether the leader had asked for the election, so that no timeout had passed."""
+    """Return whether the election came from a leadership transfer rather than a timeout."""
     election = view.history.promises.election
     if detected is None or detected.name != "election_started" or election is None:
         return False
@@ -364,7 +367,7 @@ def _handed_over(view: View, detected: NodeEvent | None) -> bool:
 def _was_silent_before(view: View, case: _Case) -> bool:
     """Return whether the timeouts began before the fault.
 
-    They did if the leader was already handing over, or was already held by another fault.
+    They did if the leader was transferring leadership, or was already affected by another fault.
     """
     return any(
         event.node == case.leader and case.at_ns <= event.time_ns < case.until_ns
@@ -377,7 +380,7 @@ def _was_silent_before(view: View, case: _Case) -> bool:
     )
 
 
-BEFORE_NS_MAX = 2_000_000_000  # the load before the fault that is compared
+BEFORE_NS_MAX = 2_000_000_000  # length of the baseline interval before the fault
 BEFORE_NS_MIN = 500_000_000
 PROMPT_NS = 500_000_000
 STEP_NS = 50_000_000
@@ -385,17 +388,17 @@ RECOVERED_SHARE = 0.95
 
 
 def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | None, str]:
-    """Return when the service was back for good, not before ``from_ns``, and how that is known.
+    """Return when the service had recovered, not before ``from_ns``, and the evidence as text.
 
-    It is back at the first moment from which it reaches 95 % of its earlier level in the next half
-    second, and until the fault ends; after that, until the next fault or the end of the load. Only
-    operations that are due from then on, and acknowledged within half a second, count for it, since
-    the backlog of an outage was due earlier.
+    The service has recovered at the first time from which it reaches 95 % of its baseline, both
+    over the next half second and until the fault ends (after the fault: until the next fault or the
+    end of the load). Only operations that are due from that time on and are acknowledged within
+    half a second count, which excludes the backlog of an outage.
 
-    In an open loop this is a share of the operations that were due, so that random arrivals do not
-    matter. In a closed loop delayed clients send less, so it is a share of the earlier rate.
+    In an open loop the level is the fraction of due operations that were served, so that random
+    arrivals do not matter. In a closed loop delayed clients send less, so it is the throughput.
 
-    None: it never was, or there is nothing to compare with.
+    The time is None if the service never recovered or there is no baseline.
     """
     history = view.history
     begin_ns = max(history.load_start_ns, window.start_ns - BEFORE_NS_MAX)
@@ -403,7 +406,7 @@ def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | Non
     if before_ns < BEFORE_NS_MIN:
         return None, "less than half a second of load before the fault to compare with"
     served = _Served(view, window)
-    due, done = (int(each) for each in served.count(begin_ns, window.start_ns))
+    due, done = (int(count) for count in served.count(begin_ns, window.start_ns))
     if done == 0:
         return None, "nothing was acknowledged just before the fault to compare with"
     if from_ns is None:
@@ -418,7 +421,7 @@ def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | Non
     if not enough.any():
         return None, f"not before the load ended; {before}"
     start_ns = int(starts[np.argmax(enough)])
-    now = _words(view, *(int(each) for each in served.count(start_ns, start_ns + PROMPT_NS)))
+    now = _words(view, *(int(count) for count in served.count(start_ns, start_ns + PROMPT_NS)))
     return start_ns, f"{_waited(window, start_ns)}{now} in the next half second, {before}"
 
 
@@ -429,14 +432,14 @@ def _words(view: View, due: int, done: int, duration_ns: int = PROMPT_NS) -> str
 
 
 def _ends(view: View, window: Window, starts: Times) -> Times:
-    """Return for each start how long the service has to last: until the next fault, heal or end."""
-    later = [each.start_ns for each in view.faults]
+    """Return, for each start, the next fault injection, heal or end of the load."""
+    later = [other.start_ns for other in view.faults]
     edges = np.unique([*later, window.end_ns, view.history.load_end_ns])
     return edges[np.minimum(np.searchsorted(edges, starts, side="right"), len(edges) - 1)]
 
 
 def _waited(window: Window, at_ns: int) -> str:
-    """Say that the service was not back during the fault, if so."""
+    """Return a prefix such as "not until the fault ended: ", or "" if recovery came earlier."""
     fault = window.fault
     if fault.momentary or fault.healed_ns is None or at_ns < fault.healed_ns - STEP_NS:
         return ""
@@ -448,18 +451,18 @@ def _waited(window: Window, at_ns: int) -> str:
 class _Served:
     """The operations of warm-up and load by due time, and whether they were served.
 
-    An operation that a fault held up until it ended was not, however short that was.
+    An operation that was blocked until the fault ended is not served, however short the wait.
     """
 
     def __init__(self, view: View, window: Window) -> None:
-        loaded, end_ns = view.columns, window.end_ns
-        latency = loaded.complete - loaded.intended
-        before = latency[loaded.ok & (loaded.complete < window.start_ns)]
+        columns, end_ns = view.columns, window.end_ns
+        latency = columns.complete - columns.intended
+        before = latency[columns.ok & (columns.complete < window.start_ns)]
         usual_ns = np.percentile(before, 99) if len(before) else 0
-        held_up = (loaded.intended < end_ns) & (loaded.complete > end_ns) & (latency > usual_ns)
-        order = np.argsort(loaded.intended, kind="stable")
-        self._due = loaded.intended[order]
-        served = loaded.ok & (latency <= PROMPT_NS) & ~held_up
+        blocked = (columns.intended < end_ns) & (columns.complete > end_ns) & (latency > usual_ns)
+        order = np.argsort(columns.intended, kind="stable")
+        self._due = columns.intended[order]
+        served = columns.ok & (latency <= PROMPT_NS) & ~blocked
         self._served = np.concatenate(([0], np.cumsum(served[order])))
 
     def count(self, start_ns: Times | int, end_ns: Times | int) -> tuple[Times, Times]:

@@ -1,8 +1,8 @@
-"""The findings of the analysis: verdicts with coverage and witnesses, measures, and pictures.
+"""Analysis results: verdicts with coverage and witnesses, metrics, and diagram data.
 
 They are plain data with a JSON form, so a report renders them without computing anything. Times are
-nanoseconds since the start of the run, and durations nanoseconds unless a name says ``_ms``.
-Pictures say in ``left_out`` what they omit.
+nanoseconds since the start of the run, and durations nanoseconds unless a name says ``_ms``. A
+diagram lists its omissions in ``left_out``.
 """
 
 import json
@@ -41,7 +41,7 @@ from replication.history import DriverReport, FaultRecord, MachineReport
 
 
 class Verdict(StrEnum):
-    """In ascending order of gravity."""
+    """Result of a check, in ascending order of severity."""
 
     VALID = "valid"
     UNKNOWN = "unknown"
@@ -49,7 +49,7 @@ class Verdict(StrEnum):
 
 
 def combine(verdicts: Iterable[Verdict]) -> Verdict:
-    """Return the gravest verdict. Without any it is UNKNOWN, since nothing was shown."""
+    """Return the worst verdict, or UNKNOWN if there is none."""
     return max(verdicts, key=list(Verdict).index, default=Verdict.UNKNOWN)
 
 
@@ -57,61 +57,59 @@ def combine(verdicts: Iterable[Verdict]) -> Verdict:
 class Witness:
     """The few operations that prove a violation."""
 
-    words: str  # the story in one or a few sentences, for a person
+    words: str  # description of the violation in one or a few sentences
     key: str | None = None
-    operations: list[int] = field(default_factory=list)  # indexes into the history
+    operations: list[int] = field(default_factory=list)  # history indexes of the proving operations
     at_ns: int | None = None
-    causes: list[str] = field(
-        default_factory=list
-    )  # sentences on why a fault was not masked: what the history tells of why
+    causes: list[str] = field(default_factory=list)  # sentences on the causes of the violation
     picture: WitnessPicture | None = None
 
 
 @dataclass(slots=True)
 class Coverage:
-    """What a verdict is based on."""
+    """The operations on which a verdict is based."""
 
     judged: int = 0
-    by_outcome: dict[str, int] = field(default_factory=dict)  # "ok" | "fail" | "unknown"
+    by_outcome: dict[str, int] = field(default_factory=dict)  # operations by outcome
     by_kind: dict[str, int] = field(default_factory=dict)
     keys: int = 0
-    by_fault: dict[int, int] = field(default_factory=dict)  # fault number -> acknowledged in window
-    by_side: dict[str, int] = field(default_factory=dict)  # the same, of the clients of each side
-    smallest: str = ""  # the smallest violation that would have been found
-    notes: list[str] = field(default_factory=list)  # reasons why it is inconclusive
+    by_fault: dict[int, int] = field(default_factory=dict)  # operations acknowledged per fault
+    by_side: dict[str, int] = field(default_factory=dict)  # acknowledged count per partition side
+    smallest: str = ""  # the smallest violation that the check would have detected
+    notes: list[str] = field(default_factory=list)  # reasons why the check is inconclusive
 
 
 @dataclass(slots=True)
 class Finding:
-    check: str  # "linearizability"
-    title: str  # "Linearizable"
+    check: str  # name of the check, such as "linearizability"
+    title: str  # display name of the check, such as "Linearizable"
     verdict: Verdict
-    summary: str  # one sentence with numbers
+    summary: str  # result of the check in one sentence, with counts
     coverage: Coverage = field(default_factory=Coverage)
-    witnesses: list[Witness] = field(default_factory=list)  # the first few
-    violations: int = 0  # how many in all
-    promised: bool = True  # whether this side promises it: a broken promise fails a run
-    counts: dict[str, int] = field(default_factory=dict)  # further numbers, for expectations
-    seconds: float = 0.0  # left out of comparisons between analyses
-    reason: str = ""  # why it is UNKNOWN
+    witnesses: list[Witness] = field(default_factory=list)  # the first few violations
+    violations: int = 0  # total number of violations
+    promised: bool = True  # the side guarantees this property, so a violation fails the run
+    counts: dict[str, int] = field(default_factory=dict)  # named counts for use in expectations
+    seconds: float = 0.0  # run time of the check; ignored when analyses are compared
+    reason: str = ""  # why the verdict is UNKNOWN; empty for other verdicts
 
 
 @dataclass(slots=True)
 class Rung:
     """One level of consistency and whether it held."""
 
-    name: str  # of a check, or "sessions"
+    name: str  # name of the level's check, or "sessions" for the session guarantees
     title: str
     verdict: Verdict
 
 
 @dataclass(slots=True)
 class Ladder:
-    """How consistent a side was, whatever it promises."""
+    """The consistency levels that a side achieved, regardless of its guarantees."""
 
-    rungs: list[Rung] = field(default_factory=list)  # the weakest first
-    strongest: str | None = None  # title of the strongest that held
-    broke: str | None = None  # title of the weakest that broke
+    rungs: list[Rung] = field(default_factory=list)  # consistency levels, weakest first
+    strongest: str | None = None  # title of the strongest consistency level that held
+    broke: str | None = None  # title of the weakest consistency level that was violated
 
 
 @dataclass(slots=True)
@@ -128,21 +126,21 @@ class SideFindings:
     load_end_ns: int
     heal_ns: int
     settle_end_ns: int
-    verdict: Verdict  # of the promised checks, combined
+    verdict: Verdict  # worst verdict among the checks of the side's guarantees
     findings: dict[str, Finding]
     reads: Percentiles
     writes: Percentiles
-    availability: dict[str, Availability]  # "reads", "writes", and per side of a partition
+    availability: dict[str, Availability]  # for "reads" and "writes", also per partition side
     failovers: list[Failover]
     conflicts: ConflictLedger
     convergence: ConvergenceReport
     faults: list[FaultRecord]
     roles: list[RolePeriod]
     latency_points: list[LatencyPoint]
-    windows: list[WindowMetrics] = field(default_factory=list)  # before, during and after faults
+    windows: list[WindowMetrics] = field(default_factory=list)  # metrics before/during/after faults
     control: bool = False  # a control run: the scenario's faults were not injected
     regions: list[Region] = field(default_factory=list)
-    leader_regions: list[str] = field(default_factory=list)  # where it was, in order of time
+    leader_regions: list[str] = field(default_factory=list)  # the leader's regions, in time order
     split_brains: list[SplitBrain] = field(default_factory=list)
     leases: list[LeasePeriod] = field(default_factory=list)
     standbys: list[StandbyNote] = field(default_factory=list)
@@ -152,49 +150,49 @@ class SideFindings:
     member_changes: list[MemberChange] = field(default_factory=list)
     gossip: Gossip | None = None
     staleness: Staleness = field(default_factory=Staleness)
-    replication_lag: ReplicationLag | None = None  # None: its nodes report no progress
+    replication_lag: ReplicationLag | None = None  # None: nodes report no replication progress
     ladder: Ladder = field(default_factory=Ladder)
     pbs: Pbs | None = None
-    throughput_per_s: float = 0.0  # acknowledged operations while measuring
-    operations: dict[str, int] = field(default_factory=dict)  # outcome -> count
-    messages_per_operation: float | None = None  # between nodes, per operation sent
+    throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
+    operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
+    messages_per_operation: float | None = None  # messages between nodes per operation sent
     bytes_per_operation: float | None = None
-    region_bytes_per_operation: float | None = None  # from one region to another, clients included
-    cpu_us_per_operation: float | None = None  # of all nodes
-    busiest_node_share: float | None = None  # of the CPU time of all nodes
-    conditions: str = ""  # of a real database: who fails over, and what is not at its default
-    polled_every_ns: int = 0  # how often the leader was polled; 0: nodes reported it
-    simulated_disks: bool = False  # they answer a sync at once, so latencies compare with no others
+    region_bytes_per_operation: float | None = None  # cross-region bytes, client traffic included
+    cpu_us_per_operation: float | None = None  # CPU microseconds of all nodes per operation sent
+    busiest_node_share: float | None = None  # busiest node's fraction of all nodes' CPU time
+    conditions: str = ""  # failover mechanism and non-default settings of a real database
+    polled_every_ns: int = 0  # interval of polling for the leader; 0: nodes report role changes
+    simulated_disks: bool = False  # fsync is instant, so latencies don't compare with real disks
     fdatasync_ms_p50: float | None = None
     fdatasync_ms_p99: float | None = None
     thinned: str | None = None
     generator_bound: bool = False
     driver: DriverReport = field(default_factory=DriverReport)
     machine: MachineReport = field(default_factory=MachineReport)
-    lag_share: float | None = None  # of the driver in the latencies, the worse of p50 and p99
-    unserved: str | None = None  # why the load shows nothing, if too little was acknowledged
-    has_data_expectations: bool = False  # the scenario's; they can replace missing guarantees
+    lag_share: float | None = None  # load driver's lag as a fraction of latency; worse of p50, p99
+    unserved: str | None = None  # set if too few operations were acknowledged for a verdict
+    has_data_expectations: bool = False  # the scenario has expectations about this side's data
     interrupted: bool = False
     problems: list[str] = field(default_factory=list)
     settings: dict[str, Any] = field(default_factory=dict)
-    configuration: str = ""  # for column heads: "N=3 R=2 W=2, strict, siblings"
-    client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
+    configuration: str = ""  # short form of the settings: "N=3 R=2 W=2, strict, siblings"
+    client_policy: dict[str, str] = field(default_factory=dict)  # client behaviour, such as retries
     causes: list[str] = field(default_factory=list)  # sentences on why a fault was not masked
 
     @property
     def client_groups(self) -> list[str]:
-        """The regions that have windows of their own, or else the sides of the partition."""
+        """The client groups with their own window metrics: regions, or else partition sides."""
         groups = [w.clients for w in self.windows if not w.fault and w.clients != ALL_CLIENTS]
         return [region.name for region in self.regions if groups] or list(dict.fromkeys(groups))
 
     @property
     def promises_nothing(self) -> bool:
-        """Whether no check holds this side to anything."""
-        return not any(each.promised for each in self.findings.values())
+        """Whether the side guarantees none of the checked properties."""
+        return not any(finding.promised for finding in self.findings.values())
 
     @property
     def doubt(self) -> str | None:
-        """Why this side cannot pass, whatever its checks found; None if it can."""
+        """The reason why this side cannot pass regardless of its checks; None if it can."""
         if self.interrupted:
             return "the run was interrupted"
         if self.machine.too_busy:
@@ -206,12 +204,12 @@ class SideFindings:
 
 @dataclass(slots=True)
 class ExpectationResult:
-    place: str  # "expect[2]"
+    place: str  # position of the expectation in the scenario, such as "expect[2]"
     side: str
-    words: str  # "linearizability is valid"
-    verdict: Verdict  # VALID: met
-    observed: str  # in words or numbers
-    measure: str | None = None  # its path, where it is about one
+    words: str  # the expectation as text, such as "linearizability is valid"
+    verdict: Verdict  # VALID if the expectation was met
+    observed: str  # the observed verdict or metric value, as text
+    measure: str | None = None  # path of the bounded metric; None: the expectation is on a check
 
 
 @dataclass(slots=True)
@@ -221,17 +219,17 @@ class RunFindings:
     question: str
     seed: int
     started_unix_ns: int
-    versions: dict[str, str]  # replication, python, grpcio, platform
-    sides: dict[str, SideFindings]  # "leader", "leaderless"; one or both, in this order
+    versions: dict[str, str]  # versions of replication, python, grpcio and the platform
+    sides: dict[str, SideFindings]  # findings for "leader", "leaderless" or both, in this order
     expectations: list[ExpectationResult]
     verdict: Verdict
-    again: str  # the command that repeats the run
+    again: str  # the command that reproduces the run
     folder: str | None = None
-    answer: str = ""  # to the question, in a sentence or two
-    answer_form: str = ""  # with measures in place of their values, for any sides
-    remark: str = ""  # a sentence that belongs to the figures
-    measures: list[str] = field(default_factory=list)  # that the question is about, by name
-    metric_definitions: int = 1  # compare metrics only between runs with the same number
+    answer: str = ""  # headline that answers the scenario's question in a sentence or two
+    answer_form: str = ""  # template of the headline, with placeholders for the metrics
+    remark: str = ""  # a note shown with the results
+    measures: list[str] = field(default_factory=list)  # names of the scenario's main metrics
+    metric_definitions: int = 1  # version of the metric definitions; compare only equal versions
 
     @property
     def control(self) -> bool:
@@ -240,23 +238,23 @@ class RunFindings:
 
 
 FORMAT = 3  # of findings.json
-# Raised when a metric keeps its name and changes its meaning (see docs/results.md).
+# Incremented when a metric keeps its name and changes its meaning (see docs/results.md).
 METRIC_DEFINITIONS = 2
 
 
 def findings_to_json(run: RunFindings) -> str:
     """Return the whole run as JSON text, in the order of the fields."""
-    import msgspec  # a file of another tool is judged without it
+    import msgspec  # imported late: checking an external history does not need it
 
-    # Its own encoder refuses lone surrogates, which keys and values may have.
+    # msgspec's JSON encoder rejects lone surrogates, which keys and values may have.
     record = {"format": FORMAT, **msgspec.to_builtins(run, str_keys=True)}
     return json.dumps(record, indent=1, ensure_ascii=False) + "\n"
 
 
 def findings_from_json(text: str, place: str = "findings.json") -> RunFindings:
-    """Return what ``findings_to_json`` wrote; raise ConfigError that says what is wrong where.
+    """Parse the output of ``findings_to_json``; raise ConfigError with the error's location.
 
-    What an older version left out has its default, and what this one has given up is passed over.
+    Fields that an older version did not write get their defaults, and unknown fields are ignored.
     """
     import msgspec
 

@@ -1,4 +1,4 @@
-"""What to explain of a run that went wrong: a broken promise, a missed measure, or who failed."""
+"""Selects the operations and events that explain a violation, a missed bound or a node error."""
 
 from collections.abc import Callable, Iterable, Iterator, Sequence
 from dataclasses import replace
@@ -10,33 +10,33 @@ from replication.analysis.story import Focus, News
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
 
 NEWS_MAX = 6
-SPREAD_NS = 20_000_000  # of a write: how long to watch where it goes
+SPREAD_NS = 20_000_000  # how long to trace a write's messages after it completes
 SAME_TIME_NS = 20_000_000
 
 
 def focuses(
     side: SideFindings, history: History, about: str, said: str, causes: Sequence[str]
 ) -> list[Focus]:
-    """Return what could explain that ``about``, a check or a measure, was missed.
+    """Return candidate explanations for the failure of ``about``, a check or a metric.
 
-    ``said`` and ``causes`` are the words of the verdict. Each focus alone is an explanation.
+    ``said`` and ``causes`` are the text of the verdict. Each focus is a complete explanation.
     """
     finding = side.findings.get(about)
     if history.problems:
         return [_failed(history, causes)]
     if finding is not None and finding.witnesses:
-        return [witnessed(history, each) for each in finding.witnesses]
+        return [witnessed(history, witness) for witness in finding.witnesses]
     plain = Focus(said, said, [*causes], history.settle_end_ns)
     if about == "terms":
-        leaders = [each for each in history.events if _role(each) == "leader"][:2]
+        leaders = [event for event in history.events if _role(event) == "leader"][:2]
         if len(leaders) > 1:
             first, second = leaders
             plain.headline = f"{second.node} took the lead although {first.node} led"
         return [_led(history, leaders, plain)]
     if about == "stale-reads" and side.staleness.worst:
-        by_index = {each.index: each for each in history.operations}
-        reads = [by_index[each.operation] for each in side.staleness.worst]
-        return [_read(history, [_overlooked(history, each), each], plain) for each in reads]
+        by_index = {op.index: op for op in history.operations}
+        reads = [by_index[stale.operation] for stale in side.staleness.worst]
+        return [_read(history, [_overlooked(history, read), read], plain) for read in reads]
     if about == "most-siblings" and (pair := _piled(history)):
         return [_read(history, pair, plain)]
     if about == "messages":
@@ -45,10 +45,10 @@ def focuses(
 
 
 def witnessed(history: History, witness: Witness) -> Focus:
-    """Return what a witness proves."""
+    """Return the focus for the violation that a witness proves."""
     until_ns = witness.at_ns or history.settle_end_ns
-    said = first_sentence(witness)
-    plain = Focus(said, witness.words, witness.causes[:2], until_ns, witness.key)
+    headline = first_sentence(witness)
+    plain = Focus(headline, witness.words, witness.causes[:2], until_ns, witness.key)
     if not witness.operations:
         return _differing(history, plain)
     proof = proof_of(history, witness)
@@ -58,57 +58,64 @@ def witnessed(history: History, witness: Witness) -> Focus:
 
 
 def proof_of(history: History, witness: Witness) -> list[Operation]:
-    """Return the operations of a witness in the order in which they ended, and the wrong one last.
+    """Return a witness's operations in order of completion, but with the violating one last.
 
-    What proves a wrong answer may end after it: a write that was read before it was acknowledged.
+    A supporting operation may complete later, such as a write that was read before it was
+    acknowledged.
     """
-    by_index = {each.index: each for each in history.operations}
-    proof = sorted((by_index[each] for each in witness.operations if each in by_index), key=_end)
-    reads = [each for each in proof if not each.kind.is_write]
-    told = [each for each in reads if witness.at_ns in (each.invoke_ns, each.complete_ns)]
-    wrong = [*proof, *reads, *told][-1:]
-    return [each for each in proof if each not in wrong] + wrong
+    by_index = {op.index: op for op in history.operations}
+    proof = sorted((by_index[index] for index in witness.operations if index in by_index), key=_end)
+    reads = [op for op in proof if not op.kind.is_write]
+    at_violation = [op for op in reads if witness.at_ns in (op.invoke_ns, op.complete_ns)]
+    wrong = [*proof, *reads, *at_violation][-1:]
+    return [op for op in proof if op not in wrong] + wrong
 
 
 def _read(history: History, proof: Sequence[Operation], plain: Focus) -> Focus:
-    """Return why the last operation, a read, did not see what those before it tell of.
+    """Return the focus on the last operation, a read that missed a version from earlier ones.
 
-    What was wrong may be another thing: with all the keys that it read, or with a compare-and-set.
-    Then the headline stays as it is.
+    The violation may be of another kind, involving several keys or a compare-and-set. Then the
+    headline stays unchanged.
     """
     *before, wrong = proof
-    found = [each.write_id for each in wrong.live]
-    of_key = [each for each in before if each.key == wrong.key]
-    known = {each.write_id for each in of_key if each.write_id}
-    known |= {version.write_id for each in of_key for version in each.live}
-    missed = sorted(known - {*found})
-    was, got, headline = _marks(missed[:1]) or "a write", _marks(found[:2]), plain.headline
+    returned = [version.write_id for version in wrong.live]
+    of_key = [op for op in before if op.key == wrong.key]
+    known = {op.write_id for op in of_key if op.write_id}
+    known |= {version.write_id for op in of_key for version in op.live}
+    missed = sorted(known - {*returned})
+    missed_text, returned_text, headline = (
+        _marks(missed[:1]) or "a write",
+        _marks(returned[:2]),
+        plain.headline,
+    )
     if wrong.phase is Phase.FINAL:
-        headline = f"{was} was acknowledged and is lost" + (f": {got} is there" if got else "")
+        headline = f"{missed_text} was acknowledged and is lost" + (
+            f": {returned_text} is there" if returned_text else ""
+        )
     elif not missed:
-        if odd := _oddly(history, wrong):
-            headline = f"{wrong.client} read {got}{odd}"
-        if before and (replaced := {*before[-1].based_on} & {*found}):
-            found = [min(replaced), before[-1].write_id or ""]
-            headline = f"{_marks(found[1:])} replaced {_marks(found[:1])}, and {headline}"
+        if anomaly := _oddly(history, wrong):
+            headline = f"{wrong.client} read {returned_text}{anomaly}"
+        if before and (replaced := {*before[-1].based_on} & {*returned}):
+            returned = [min(replaced), before[-1].write_id or ""]
+            headline = f"{_marks(returned[1:])} replaced {_marks(returned[:1])}, and {headline}"
     else:
-        done = [each for each in before if _was_done(each, wrong)]
-        what = f"read the old {got}" if got else "found nothing"
-        if any(each.write_id in missed for each in done):
-            headline = f"{wrong.client} {what} after {was} was acknowledged"
-        elif any(version.write_id in missed for each in done for version in each.live):
-            headline = f"{wrong.client} {what} after {was} was read"
+        done = [op for op in before if _was_done(op, wrong)]
+        result = f"read the old {returned_text}" if returned_text else "found nothing"
+        if any(op.write_id in missed for op in done):
+            headline = f"{wrong.client} {result} after {missed_text} was acknowledged"
+        elif any(version.write_id in missed for op in done for version in op.live):
+            headline = f"{wrong.client} {result} after {missed_text} was read"
     plain = replace(plain, headline=headline, until_ns=wrong.complete_ns or plain.until_ns)
-    followed = [each for each in before if each.write_id not in found or not missed] + [wrong]
-    return _about(history, followed, plain, missed, found)
+    followed = [op for op in before if op.write_id not in returned or not missed] + [wrong]
+    return _about(history, followed, plain, missed, returned)
 
 
 def _oddly(history: History, read: Operation) -> str:
-    """Return what is odd about a value that no newer one speaks against, "" if nothing is."""
+    """Return a phrase for a read anomaly other than staleness; "" if there is none."""
     if len(read.live) != 1:
         return " at once" if read.live else ""
     [seen] = read.live
-    write = next((each for each in history.operations if each.write_id == seen.write_id), None)
+    write = next((op for op in history.operations if op.write_id == seen.write_id), None)
     if write is None:
         return ", which nobody wrote"
     if write.key != read.key:
@@ -121,9 +128,9 @@ def _oddly(history: History, read: Operation) -> str:
 
 
 def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
-    """Return where a version was dropped for another one whose writer had not read it."""
+    """Return the focus on a version that was replaced by a write that had not read it."""
     missed = write.write_id or ""
-    of_key = [each for each in history.operations if each.key == write.key and each.write_id]
+    of_key = [op for op in history.operations if op.key == write.key and op.write_id]
     return replace(
         plain,
         headline=f"⟦{missed}⟧ vanished",
@@ -135,80 +142,86 @@ def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
 
 
 def _piled(history: History) -> list[Operation]:
-    """Return a write and a later read that shows it together with what it had replaced."""
-    writes = {each.write_id: each for each in history.operations if each.based_on}
+    """Return a write, and a read that returns it as a sibling of the version it replaced."""
+    writes = {op.write_id: op for op in history.operations if op.based_on}
     for read in history.operations:
-        seen = {each.write_id for each in read.live}
-        for name in seen:
-            if name in writes and writes[name].based_on[0] in seen:
-                return [writes[name], read]
+        seen = {version.write_id for version in read.live}
+        for write_id in seen:
+            if write_id in writes and writes[write_id].based_on[0] in seen:
+                return [writes[write_id], read]
     return []
 
 
 def _overlooked(history: History, read: Operation) -> Operation:
     """Return the last write that was acknowledged before a read began."""
     before = [
-        each
-        for each in history.operations
-        if each.kind.is_write and each.key == read.key and _was_done(each, read)
+        op
+        for op in history.operations
+        if op.kind.is_write and op.key == read.key and _was_done(op, read)
     ]
     return max(before, key=_end, default=read)
 
 
 def _differing(history: History, plain: Focus) -> Focus:
-    """Return why replicas stay different: one that has the newest version, and some without."""
-    held = {
-        each.node: [version.write_id for version in each.versions]
-        for each in history.contents
-        if each.key == plain.key and each.owner
+    """Return the focus on diverged replicas: the newest version and the replicas without it."""
+    stored = {
+        replica.node: [version.write_id for version in replica.versions]
+        for replica in history.contents
+        if replica.key == plain.key and replica.owner
     }
-    writes = {each.write_id: each for each in history.operations if each.write_id}
-    known = {each for versions in held.values() for each in versions if each in writes}
-    newest = max(known, key=lambda each: writes[each].invoke_ns, default="")
-    lacking = sorted(node for node, versions in held.items() if newest not in versions)
-    who = words.listed(lacking) if len(lacking) < 4 else f"{len(lacking)} of {len(held)} replicas"
-    plain.headline = f"At the end {who} {'lacks' if len(lacking) == 1 else 'lack'} ⟦{newest}⟧"
-    found = [one for each in lacking[:3] for one in held[each]]
-    focus = _about(history, [writes[newest]] if newest else [], plain, [newest], found)
+    writes = {op.write_id: op for op in history.operations if op.write_id}
+    known = {
+        write_id for versions in stored.values() for write_id in versions if write_id in writes
+    }
+    newest = max(known, key=lambda write_id: writes[write_id].invoke_ns, default="")
+    lacking = sorted(node for node, versions in stored.items() if newest not in versions)
+    subject = (
+        words.listed(lacking) if len(lacking) < 4 else f"{len(lacking)} of {len(stored)} replicas"
+    )
+    plain.headline = f"At the end {subject} {'lacks' if len(lacking) == 1 else 'lack'} ⟦{newest}⟧"
+    older = [write_id for node in lacking[:3] for write_id in stored[node]]
+    focus = _about(history, [writes[newest]] if newest else [], plain, [newest], older)
     focus.nodes = history.nodes
     focus.news = [*_news(history, focus)]
-    focus.news += [News(plain.until_ns, each, f"lacks ⟦{newest}⟧") for each in lacking[:1]]
+    focus.news += [News(plain.until_ns, node, f"lacks ⟦{newest}⟧") for node in lacking[:1]]
     return focus
 
 
 def _served(history: History, about: str, plain: Focus) -> list[Focus]:
-    """Return the first requests that were not served, or the one that took longest."""
+    """Return focuses on the first unserved requests, or else on the slowest request."""
     kinds = [True] if "write" in about else [False] if "read" in about else [True, False]
-    load = [each for each in history.operations if each.phase is not Phase.FINAL]
+    load = [op for op in history.operations if op.phase is not Phase.FINAL]
     load = [operation for operation in load if not operation.is_preload]
-    asked = [each for each in load if each.kind.is_write in kinds] or load
-    unserved = [each for each in asked if each.outcome is not Outcome.OK]
-    if any("no leader is known" in (each.message or "") for each in unserved):
+    requests = [op for op in load if op.kind.is_write in kinds] or load
+    unserved = [op for op in requests if op.outcome is not Outcome.OK]
+    if any("no leader is known" in (op.message or "") for op in unserved):
         return [_split(history, plain)]
-    # That a connection broke is the fault of nobody.
-    waited = [each for each in unserved if "in time" in (each.message or "")] or unserved
-    if not waited:
-        longest = max(asked, key=lambda each: _end(each) - each.invoke_ns, default=None)
+    # Prefer timeouts: a broken connection does not indicate a bug.
+    timed_out = [op for op in unserved if "in time" in (op.message or "")] or unserved
+    if not timed_out:
+        longest = max(requests, key=lambda op: _end(op) - op.invoke_ns, default=None)
         return [] if longest is None else [_asked(history, longest, plain)]
-    found = []
-    for each in waited[:4]:
-        what = f"write ⟦{each.write_id}⟧" if each.kind.is_write else f"read {each.key}"
-        headline = f"{each.client} asked to {what}, and was not served"
-        found.append(_asked(history, each, replace(plain, headline=headline, unserved=True)))
-    return found
+    result = []
+    for op in timed_out[:4]:
+        action = f"write ⟦{op.write_id}⟧" if op.kind.is_write else f"read {op.key}"
+        headline = f"{op.client} asked to {action}, and was not served"
+        result.append(_asked(history, op, replace(plain, headline=headline, unserved=True)))
+    return result
 
 
 def _spread(history: History, plain: Focus) -> Focus:
-    """Return where the first write went."""
-    write = next(each for each in history.operations if each.kind.is_write)
-    found = _asked(history, write, replace(plain, unserved=True))
-    found.until_ns += SPREAD_NS
-    return found
+    """Return the focus on the messages that the first write caused."""
+    write = next(op for op in history.operations if op.kind.is_write)
+    focus = _asked(history, write, replace(plain, unserved=True))
+    focus.until_ns += SPREAD_NS
+    return focus
 
 
 def _asked(history: History, it: Operation, plain: Focus) -> Focus:
     plain = replace(plain, key=it.key, until_ns=it.complete_ns or history.load_end_ns)
-    return _about(history, [it], plain, [it.write_id or ""], [each.write_id for each in it.live])
+    return _about(
+        history, [it], plain, [it.write_id or ""], [version.write_id for version in it.live]
+    )
 
 
 def _about(
@@ -218,43 +231,47 @@ def _about(
     missed: Sequence[str],
     found: Sequence[str],
 ) -> Focus:
-    """Return the focus with what follows from its operations."""
-    nodes = dict.fromkeys(each for it in operations for each in (it.node, *it.replicas) if each)
+    """Return ``plain`` completed with the nodes, versions and events of ``operations``."""
+    nodes = dict.fromkeys(node for op in operations for node in (op.node, *op.replicas) if node)
     kinds = dict.fromkeys(found, "found") | dict.fromkeys(missed, "missed")
-    written = [each.write_id for each in history.operations if each.write_id in kinds]
+    written = [op.write_id for op in history.operations if op.write_id in kinds]
     focus = replace(
         plain,
         operations=operations,
         nodes=[*nodes],
-        versions={each: kinds[each] for each in written if each},
+        versions={write_id: kinds[write_id] for write_id in written if write_id},
     )
     focus.news = [*_news(history, focus)]
     return focus
 
 
 def _failed(history: History, causes: Sequence[str]) -> Focus:
-    """Return the steps before code raised, or why nobody leads."""
-    said = history.problems[0]
-    until_ns = max([history.settle_end_ns, *(each.time_ns for each in history.events)])
-    plain = Focus(said, said, [*causes], until_ns)
-    return replace(plain, failed=True) if " failed after " in said else _split(history, plain)
+    """Return the focus on the steps before an exception, or else on a failed election."""
+    problem = history.problems[0]
+    until_ns = max([history.settle_end_ns, *(event.time_ns for event in history.events)])
+    plain = Focus(problem, problem, [*causes], until_ns)
+    return replace(plain, failed=True) if " failed after " in problem else _split(history, plain)
 
 
 def _split(history: History, plain: Focus) -> Focus:
-    """Return an election that nobody won: who stood, and at the same time."""
-    stood = [each for each in history.events if _role(each) == "candidate"]
-    for place, first in enumerate(stood):
-        rivals = [each for each in stood[place:] if each.time_ns < first.time_ns + SAME_TIME_NS]
-        if len({each.node for each in rivals}) > 1:
-            stood = rivals
+    """Return the focus on an election without a winner, preferring simultaneous candidates."""
+    candidacies = [event for event in history.events if _role(event) == "candidate"]
+    for position, first in enumerate(candidacies):
+        rivals = [
+            event
+            for event in candidacies[position:]
+            if event.time_ns < first.time_ns + SAME_TIME_NS
+        ]
+        if len({event.node for event in rivals}) > 1:
+            candidacies = rivals
             break
-    moments = [(each.time_ns, each.node) for each in stood[:4]]
+    moments = [(event.time_ns, event.node) for event in candidacies[:4]]
     until_ns = moments[0][0] + SAME_TIME_NS if moments else plain.until_ns
     return replace(plain, moments=moments, until_ns=until_ns, unserved=True)
 
 
 def ruled(history: History, breaks: Callable[[History], str], said: str) -> Focus:
-    """Return the events that break a rule: the last one, and the first that it needs."""
+    """Return the focus on the first and last event of a minimal range that violates a rule."""
     events = history.events
 
     def broken(start: int, end: int) -> bool:
@@ -271,7 +288,7 @@ def ruled(history: History, breaks: Callable[[History], str], said: str) -> Focu
 
 
 def _least(most: int, holds: Callable[[int], bool]) -> int:
-    """Return the least number for which it holds, as for all above it, up to ``most``."""
+    """Return the least number up to ``most`` that satisfies the monotonic predicate ``holds``."""
     low, high = 0, most
     while low < high:
         middle = (low + high) // 2
@@ -282,17 +299,18 @@ def _least(most: int, holds: Callable[[int], bool]) -> int:
 def _led(
     history: History, leaders: Sequence[NodeEvent], plain: Focus, elected: bool = False
 ) -> Focus:
-    """Return how the last of these nodes came to lead; if ``elected``, how all of them did."""
+    """Return the focus on the election of the last of ``leaders``; with ``elected``, of all."""
     moments = []
-    for led in leaders:
-        stood = [
-            each.time_ns
-            for each in history.events
-            if (each.node, _role(each)) == (led.node, "candidate") and each.time_ns <= led.time_ns
+    for leader in leaders:
+        candidacies_ns = [
+            event.time_ns
+            for event in history.events
+            if (event.node, _role(event)) == (leader.node, "candidate")
+            and event.time_ns <= leader.time_ns
         ]
-        if elected or led is leaders[-1]:
-            moments += [(at_ns, led.node) for at_ns in stood[-1:]]
-        moments.append((led.time_ns, led.node))
+        if elected or leader is leaders[-1]:
+            moments += [(at_ns, leader.node) for at_ns in candidacies_ns[-1:]]
+        moments.append((leader.time_ns, leader.node))
     return replace(plain, moments=moments, until_ns=moments[-1][0] if moments else plain.until_ns)
 
 
@@ -301,28 +319,30 @@ def _role(event: NodeEvent) -> str:
 
 
 def _news(history: History, focus: Focus) -> Iterator[News]:
-    """Yield who died, was cut off or took the lead meanwhile, and who was down already."""
-    start_ns = min((each.invoke_ns for each in focus.operations), default=0)
-    found, lasting = [], {"is cut off"}
+    """Yield crashes, partitions and leader changes during the focus or in effect at its start."""
+    start_ns = min((op.invoke_ns for op in focus.operations), default=0)
+    items, lasting = [], {"is cut off"}
     for fault in history.faults:
         if fault.injected_ns is None or not (fault.takes_down or fault.kind == "partition"):
             continue
         down = fault.takes_down or None
         for node in fault.nodes:
-            found.append(News(fault.injected_ns, node, "dies" if down else "is cut off", down))
+            items.append(News(fault.injected_ns, node, "dies" if down else "is cut off", down))
             if fault.healed_ns is not None and not down:  # a restart is a step of its own
-                found.append(News(fault.healed_ns, node, "is back"))
+                items.append(News(fault.healed_ns, node, "is back"))
             if down and fault.injected_ns < start_ns < (fault.healed_ns or focus.until_ns):
                 yield News(0, node, "is down", down)
     for event in history.events:
         if _role(event) == "leader":
-            found.append(News(event.time_ns, event.node, f"leads term {event.number('term')}"))
-            lasting.add(found[-1].words)
-    found.sort(key=_time)
-    before = {each.node: each for each in found if each.at_ns < start_ns}  # the last of each
-    yield from (before[e] for e in before if e in focus.nodes and before[e].words in lasting)
-    inside = [each for each in found if start_ns <= each.at_ns <= focus.until_ns]
-    own = [e for e in inside if e.node in focus.nodes or e.words.startswith("leads")]
+            items.append(News(event.time_ns, event.node, f"leads term {event.number('term')}"))
+            lasting.add(items[-1].words)
+    items.sort(key=_time)
+    before = {item.node: item for item in items if item.at_ns < start_ns}  # latest per node
+    yield from (
+        before[node] for node in before if node in focus.nodes and before[node].words in lasting
+    )
+    inside = [item for item in items if start_ns <= item.at_ns <= focus.until_ns]
+    own = [item for item in inside if item.node in focus.nodes or item.words.startswith("leads")]
     yield from own[-NEWS_MAX:]
 
 
@@ -331,7 +351,7 @@ def _time(news: News) -> int:
 
 
 def _marks(names: Iterable[str]) -> str:
-    return " and ".join(f"⟦{each}⟧" for each in names)
+    return " and ".join(f"⟦{name}⟧" for name in names)
 
 
 def _end(operation: Operation) -> int:
@@ -339,5 +359,5 @@ def _end(operation: Operation) -> int:
 
 
 def _was_done(operation: Operation, later: Operation) -> bool:
-    """Whether it had been acknowledged when the later one began."""
+    """Return whether ``operation`` was acknowledged by the time ``later`` was invoked."""
     return operation.outcome is Outcome.OK and _end(operation) <= later.invoke_ns

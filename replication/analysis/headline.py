@@ -29,28 +29,34 @@ BUSY = "This machine was too busy: times and shares say nothing about either sid
 CONTROL = "Control run, without faults:"
 _NEVER_HIDDEN = ("write-outage", "lost-writes", "lost-updates", "lww-discarded", "stale-reads")
 _SENTENCES = re.compile(r"(?<=\.) ")
-_JOINED = re.compile(r", | and | or ")  # a clause that says several things
+_JOINED = re.compile(r", | and | or ")  # marks a compound clause
 _AFTER_SYSTEM = re.compile(r"(?<=\{system\})[^{]+(?=\{)")
 _AFTER_ALL = re.compile(r"[^{}]*$")
 _TIMES = {1: "once", 2: "twice"}
 
 
 def answer(template: str, sides: Mapping[str, SideFindings]) -> str:
-    """Return the answer in one or a few sentences; empty where the run can tell nothing.
+    """Return the headline in one or a few sentences; empty if the run supports no statement.
 
-    A side that broke has no part in it: what broke it is said first.
+    A side whose run failed is left out of the template, and its error is reported first.
     """
-    broke = [f"{side.title} broke: {side.problems[0]}." for side in sides.values() if side.problems]
+    failures = [
+        f"{side.title} broke: {side.problems[0]}." for side in sides.values() if side.problems
+    ]
     sides = {name: side for name, side in sides.items() if not side.problems}
     template = with_loss_kinds(template, sides.values())
     if any(side.machine.too_busy for side in sides.values()):
-        timeless = [each for each in _SENTENCES.split(template) if _is_about_data(each)]
-        template = " ".join([*timeless, BUSY])
+        data_sentences = [
+            sentence for sentence in _SENTENCES.split(template) if _is_about_data(sentence)
+        ]
+        template = " ".join([*data_sentences, BUSY])
     if have_other_disks(sides.values()):
-        template = " ".join(each for each in _SENTENCES.split(template) if not _is_timed(each))
-    said = _filled(template, sides) if template else ""
+        template = " ".join(
+            sentence for sentence in _SENTENCES.split(template) if not _is_timed(sentence)
+        )
+    filled = _filled(template, sides) if template else ""
     partial = partial_availability(template, sides)
-    sentences = [*broke, *([said] if said else []), *partial, *caveats(template, sides)]
+    sentences = [*failures, *([filled] if filled else []), *partial, *caveats(template, sides)]
     sentences += _hidden_by_medians(sides.values())
     if sentences and any(side.control for side in sides.values()):
         sentences.insert(0, CONTROL)
@@ -61,33 +67,33 @@ def _hidden_by_medians(sides: Iterable[SideFindings]) -> Iterator[str]:
     """Yield data loss and outages that occurred with too few seeds to show in the median."""
     for side in sides:
         for metric in filter(None, map(find_measure, _NEVER_HIDDEN)):
-            found = values(side, metric.name)
-            if any(found) and not round(measure(side, metric.name) or 0):
+            per_seed = values(side, metric.name)
+            if any(per_seed) and not round(measure(side, metric.name) or 0):
                 yield (
-                    f"{side.title}, {metric.label}: up to {written(metric.name, max(found))} "
-                    f"in {sum(map(bool, found))} of {len(found)} seeds."
+                    f"{side.title}, {metric.label}: up to {written(metric.name, max(per_seed))} "
+                    f"in {sum(map(bool, per_seed))} of {len(per_seed)} seeds."
                 )
 
 
 def _is_about_data(sentence: str) -> bool:
-    """Whether every measure in it is true however slow the machine was."""
-    found = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
-    return all(each is not None and each.is_of_data for each in found)
+    """Return whether all metrics in the sentence are independent of the machine's speed."""
+    metrics = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
+    return all(metric is not None and metric.is_of_data for metric in metrics)
 
 
 def _is_timed(sentence: str) -> bool:
-    """Whether it says how long operations took."""
-    found = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
-    return any(each is not None and each.is_latency for each in found)
+    """Return whether the sentence contains a latency metric."""
+    metrics = [find_measure(name) for name, _ in FIELD.findall(sentence) if name != SYSTEM]
+    return any(metric is not None and metric.is_latency for metric in metrics)
 
 
 def _filled(template: str, sides: Mapping[str, SideFindings]) -> str:
-    """Return the sentences of the template whose measures some side has."""
-    said = []
+    """Fill in the template, dropping the sentences whose metrics no side has."""
+    sentences = []
     for sentence in _SENTENCES.split(template):
         text = sentence
         outages = outage_metrics(sentence)
-        # "Unavailable for 0 ms" is no statement, so such a side gets a sentence of its own.
+        # A side without an outage gets its own sentence instead of "unavailable for 0 ms".
         unaffected = {
             name: side
             for name, side in sides.items()
@@ -103,27 +109,27 @@ def _filled(template: str, sides: Mapping[str, SideFindings]) -> str:
                 break
             text = text.replace(f"[{part}]", ("; " if _JOINED.search(part) else ", ").join(clauses))
         else:
-            said.append(text[:1].upper() + text[1:])
-        said += (no_outage(side, outages, template) for side in unaffected.values())
-    return " ".join(said)
+            sentences.append(text[:1].upper() + text[1:])
+        sentences += (no_outage(side, outages, template) for side in unaffected.values())
+    return " ".join(sentences)
 
 
 def _clauses(part: str, sides: Mapping[str, SideFindings]) -> list[str]:
-    """Return what is said of each side that has all the measures.
+    """Return one clause for each side that has all the metrics in ``part``.
 
-    The second is short where that is clear: "Raft lost 0 of 505 acknowledged writes, Dynamo 16 of
-    498".
+    The second clause is shortened if that is unambiguous: "Raft lost 0 of 505 acknowledged writes,
+    Dynamo 16 of 498".
     """
-    found: list[str] = []
+    clauses: list[str] = []
     for side in sides.values():
-        short = bool(found) and not _JOINED.search(part)
-        words = _AFTER_SYSTEM.sub(" ", _AFTER_ALL.sub("", part)) if short else part
-        found += filter(None, [_clause(words, side, short=short)])
-    return found
+        short = bool(clauses) and not _JOINED.search(part)
+        template = _AFTER_SYSTEM.sub(" ", _AFTER_ALL.sub("", part)) if short else part
+        clauses += filter(None, [_clause(template, side, short=short)])
+    return clauses
 
 
 def _clause(words: str, side: SideFindings, *, short: bool) -> str | None:
-    """Return the words with every field filled, None if this side lacks a measure."""
+    """Return ``words`` with every field filled in; None if the side lacks a metric."""
     text = words
     for field in FIELD.finditer(words):
         value = _value(field, side, short=short)
@@ -134,7 +140,7 @@ def _clause(words: str, side: SideFindings, *, short: bool) -> str | None:
 
 
 def _value(field: re.Match[str], side: SideFindings, *, short: bool) -> str | None:
-    """Return what stands for a field of the template, None if this side lacks it."""
+    """Return the text for a template field; None if the side lacks its value."""
     name, noun = field.groups()
     if name == SYSTEM:
         return side.title

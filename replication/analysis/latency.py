@@ -1,8 +1,8 @@
-"""What clients saw: latencies, throughput and outages, also by region and side of a partition.
+"""Client-side latency, throughput and availability, also by region and side of a partition.
 
-Latencies count from the planned start of an operation. The clients on a side of a partition are a
-group of their own while it lasts. The side with most nodes is called the majority, so that the
-groups have the same names on both sides of a comparison.
+Latency is measured from an operation's intended start time. During a partition, the clients on each
+side form their own group. The side with most nodes is called the majority, so that the groups have
+the same names for both compared systems.
 """
 
 from collections.abc import Collection, Sequence
@@ -19,8 +19,8 @@ from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Columns, Mask, T
 from replication.history import FaultRecord
 
 POINTS_MAX = 4_000
-_FAILURES_MAX = 1_000  # of the points
-_SLOWEST_MAX = 500  # of the points
+_FAILURES_MAX = 1_000  # points reserved for failed operations
+_SLOWEST_MAX = 500  # points reserved for the slowest operations
 
 
 def nearest_rank(ascending: Sequence[int] | Times, share: float) -> int:
@@ -32,13 +32,13 @@ def nearest_rank(ascending: Sequence[int] | Times, share: float) -> int:
 
 
 def percentiles(view: View, *, writes: bool, of: Collection[str] | None = None) -> Percentiles:
-    """Return the latencies of acknowledged reads or writes in the measured time (nearest rank).
+    """Return the latencies of acknowledged reads or writes after the warm-up (nearest rank).
 
-    ``of`` are the clients that count, by default all.
+    ``of`` selects the clients; the default is all.
     """
-    loaded = view.columns
-    chosen = loaded.measured & (loaded.write == writes)
-    return latencies(loaded, chosen if of is None else chosen & loaded.of(of))
+    columns = view.columns
+    selected = columns.measured & (columns.write == writes)
+    return latencies(columns, selected if of is None else selected & columns.of(of))
 
 
 def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
@@ -50,11 +50,13 @@ def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
 def latencies(loaded: Columns, chosen: Mask) -> Percentiles:
     """Return the latency percentiles of the acknowledged requests among ``chosen``."""
     chosen = chosen & loaded.ok
-    taken = np.sort(loaded.complete[chosen] - loaded.intended[chosen])
-    if not len(taken):
+    latencies_ns = np.sort(loaded.complete[chosen] - loaded.intended[chosen])
+    if not len(latencies_ns):
         return Percentiles()
-    at = [nearest_rank(taken, share) / 1e6 for share in (0.5, 0.9, 0.99, 1, 0.999)]
-    return Percentiles(len(taken), *at)
+    values_ms = [
+        nearest_rank(latencies_ns, quantile) / 1e6 for quantile in (0.5, 0.9, 0.99, 1, 0.999)
+    ]
+    return Percentiles(len(latencies_ns), *values_ms)
 
 
 def region_clients(view: View) -> dict[str, list[str]]:
@@ -87,31 +89,31 @@ def regions(view: View) -> list[Region]:
 def leader_regions(view: View) -> list[str]:
     """Return the regions of the leader during the load, in order of time."""
     history = view.history
-    led = [
-        each
-        for each in view.once(role_periods)
-        if each.role == "leader" and each.start_ns < history.load_end_ns and history.regions
+    periods = [
+        period
+        for period in view.once(role_periods)
+        if period.role == "leader" and period.start_ns < history.load_end_ns and history.regions
     ]
-    led.sort(key=lambda each: each.start_ns)
-    return [name for name, _ in groupby(history.regions[each.node] for each in led)]
+    periods.sort(key=lambda period: period.start_ns)
+    return [name for name, _ in groupby(history.regions[period.node] for period in periods)]
 
 
 def lag_share(view: View) -> float | None:
-    """Return how much of the latencies is the load driver's own lag: the worse of p50 and p99.
+    """Return the load driver's own lag as a fraction of latency: the worse of p50 and p99.
 
     It is relative to the faster of reads and writes; None if nothing completed.
     """
     driver = view.history.driver
-    found = [percentiles(view, writes=writes) for writes in (False, True)]
-    shares = [
+    by_kind = [percentiles(view, writes=writes) for writes in (False, True)]
+    fractions = [
         lag_ns / 1e6 / min(measured)
         for lag_ns, measured in (
-            (driver.send_lag_ns_p50, [each.p50_ms for each in found if each.p50_ms]),
-            (driver.send_lag_ns_p99, [each.p99_ms for each in found if each.p99_ms]),
+            (driver.send_lag_ns_p50, [latency.p50_ms for latency in by_kind if latency.p50_ms]),
+            (driver.send_lag_ns_p99, [latency.p99_ms for latency in by_kind if latency.p99_ms]),
         )
         if measured
     ]
-    return max(shares, default=None)
+    return max(fractions, default=None)
 
 
 def throughput_per_s(view: View) -> float:
@@ -126,35 +128,35 @@ def throughput_per_s(view: View) -> float:
 
 
 def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
-    """Return the measured operations for the plot, and what was left out.
+    """Return the measured operations for the latency plot, and a note on any downsampling.
 
-    Above ``POINTS_MAX`` the failures and the slowest are kept as far as possible, and the others
-    thinned out evenly. An operation that never ended counts until the end of the load.
+    Above ``POINTS_MAX``, failures and the slowest operations are kept as far as possible, and the
+    others are sampled evenly. An operation that never completed counts until the end of the load.
     """
-    loaded = view.columns
-    end_ns = np.maximum(loaded.intended, view.history.load_end_ns)
-    taken = np.where(loaded.complete == NEVER, end_ns, loaded.complete) - loaded.intended
-    measured = np.flatnonzero(loaded.measured)
-    order = measured[np.argsort(loaded.intended[measured], kind="stable")]
+    columns = view.columns
+    end_ns = np.maximum(columns.intended, view.history.load_end_ns)
+    latencies_ns = np.where(columns.complete == NEVER, end_ns, columns.complete) - columns.intended
+    measured = np.flatnonzero(columns.measured)
+    order = measured[np.argsort(columns.intended[measured], kind="stable")]
     thinned = None
     if len(order) > POINTS_MAX:
-        order, thinned = _thinned(loaded, order, taken)
-    shown = (loaded.operations[index] for index in order.tolist())
+        order, thinned = _thinned(columns, order, latencies_ns)
+    shown = (columns.operations[index] for index in order.tolist())
     points = [
-        LatencyPoint(due_ns, taken_ns / 1e6, op.outcome.value, op.kind.value, op.index)
-        for op, due_ns, taken_ns in zip(
-            shown, loaded.intended[order].tolist(), taken[order].tolist(), strict=True
+        LatencyPoint(due_ns, latency_ns / 1e6, op.outcome.value, op.kind.value, op.index)
+        for op, due_ns, latency_ns in zip(
+            shown, columns.intended[order].tolist(), latencies_ns[order].tolist(), strict=True
         )
     ]
     return points, thinned
 
 
 def _thinned(loaded: Columns, order: Times, taken: Times) -> tuple[Times, str]:
-    failed, fine = order[~loaded.ok[order]], order[loaded.ok[order]]
+    failed, acknowledged = order[~loaded.ok[order]], order[loaded.ok[order]]
     shown_failures = _evenly(failed, _FAILURES_MAX)
-    by_latency = fine[np.argsort(taken[fine], kind="stable")]
+    by_latency = acknowledged[np.argsort(taken[acknowledged], kind="stable")]
     slowest = by_latency[-_SLOWEST_MAX:]
-    rest = fine[~np.isin(fine, slowest)]
+    rest = acknowledged[~np.isin(acknowledged, slowest)]
     shown = _evenly(rest, POINTS_MAX - len(shown_failures) - len(slowest))
     kept = np.concatenate((shown_failures, slowest, shown))
     kept = kept[np.argsort(loaded.intended[kept], kind="stable")]
@@ -174,29 +176,29 @@ def _evenly(indexes: Times, count: int) -> Times:
 
 _duration_ns = attrgetter("duration_ns")
 BUCKET_NS = 100_000_000
-BUCKETS_MAX = 360_000  # ten hours; later ones count in the last bucket
+BUCKETS_MAX = 360_000  # ten hours; later operations count in the last bucket
 
 
 def availability(view: View) -> dict[str, Availability]:
-    """Return "reads", "writes", and both for each side of every partition."""
-    history, loaded = view.history, view.columns
-    groups = [("", loaded.measured, history.measure_start_ns, history.load_end_ns)]
+    """Return the availability of "reads" and "writes", overall and per partition side."""
+    history, columns = view.history, view.columns
+    groups = [("", columns.measured, history.measure_start_ns, history.load_end_ns)]
     for window in view.faults:
         fault = window.fault
         if fault.kind != "partition":
             continue
         start_ns = max(window.start_ns, history.measure_start_ns)
         end_ns = min(window.end_ns, history.load_end_ns)
-        during = loaded.measured & (loaded.intended >= start_ns) & (loaded.intended < end_ns)
+        during = columns.measured & (columns.intended >= start_ns) & (columns.intended < end_ns)
         # An operation that waited for healing was not served by its side.
-        during &= ~loaded.ok | (loaded.complete <= end_ns)
+        during &= ~columns.ok | (columns.complete <= end_ns)
         for title, clients in partition_sides(view, fault).items():
-            there = during & loaded.of(clients)
-            groups.append((f" of {title} during fault {fault.number}", there, start_ns, end_ns))
+            on_side = during & columns.of(clients)
+            groups.append((f" of {title} during fault {fault.number}", on_side, start_ns, end_ns))
     return {
-        kind + whose: _group(view, kind + whose, mask & among, start_ns, end_ns)
-        for whose, among, start_ns, end_ns in groups
-        for kind, mask in (("reads", ~loaded.write), ("writes", loaded.write))
+        kind + suffix: _group(view, kind + suffix, mask & among, start_ns, end_ns)
+        for suffix, among, start_ns, end_ns in groups
+        for kind, mask in (("reads", ~columns.write), ("writes", columns.write))
     }
 
 
@@ -207,7 +209,7 @@ def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:
 
 
 def _side_names(view: View, fault: FaultRecord) -> list[str]:
-    """Return "the majority" for the side with more than half of the nodes, "the minority" ..."""
+    """Name the sides of a partition: "the majority" (over half the nodes), "the minority", etc."""
     nodes = nodes_on_sides(view, fault)
     large = [2 * len(set(side) & nodes) > len(nodes) for side in fault.sides]
     if True not in large:
@@ -223,25 +225,33 @@ def _side_names(view: View, fault: FaultRecord) -> list[str]:
 def _clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
     """Return the clients of a side, by default those of its nodes."""
     homes = view.history.clients
-    named = any(name in homes for each in fault.sides for name in each)
-    return [each for each in view.columns.clients if (each if named else homes.get(each)) in side]
+    named = any(name in homes for members in fault.sides for name in members)
+    return [
+        client
+        for client in view.columns.clients
+        if (client if named else homes.get(client)) in side
+    ]
 
 
 def _group(view: View, name: str, mask: Mask, start_ns: int, end_ns: int) -> Availability:
-    loaded = view.columns
-    intended, complete, outcome = loaded.intended[mask], loaded.complete[mask], loaded.outcome[mask]
+    columns = view.columns
+    intended, complete, outcome = (
+        columns.intended[mask],
+        columns.complete[mask],
+        columns.outcome[mask],
+    )
     ok, fail, unknown = (int(np.count_nonzero(outcome == code)) for code in (OK, FAIL, UNKNOWN))
-    found = Availability(name, ok, fail, unknown, due=len(intended))
+    result = Availability(name, ok, fail, unknown, due=len(intended))
     if len(intended):
-        found.ok_share = ok / len(intended)
+        result.ok_share = ok / len(intended)
         longest = max(outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
-        found.longest_outage_ns = 0 if longest is None else longest.duration_ns
-        found.outage_start_ns = None if longest is None else longest.start_ns
-        found.outage_resolution_ns = resolution_ns(view, mask, start_ns, end_ns)
-        found.unserved = int(np.count_nonzero(mask & ~view.once(served)))
-        found.buckets = _buckets(view, complete, outcome)
-        found.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in found.buckets)
-    return found
+        result.longest_outage_ns = 0 if longest is None else longest.duration_ns
+        result.outage_start_ns = None if longest is None else longest.start_ns
+        result.outage_resolution_ns = resolution_ns(view, mask, start_ns, end_ns)
+        result.unserved = int(np.count_nonzero(mask & ~view.once(served)))
+        result.buckets = _buckets(view, complete, outcome)
+        result.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in result.buckets)
+    return result
 
 
 def _buckets(view: View, complete: Times, outcome: NDArray[np.int8]) -> list[tuple[int, int, int]]:

@@ -1,19 +1,19 @@
-"""Who led when: roles, elections, leases and split brains.
+"""Leadership over time: roles, elections, leases and split brain.
 
-An election is *needless* if the last leader could have continued: since it began to lead, no fault
+An election is *needless* if the previous leader could have continued: since its election, no fault
 had stopped it, paused it, or cost it the majority, and no operator had replaced it. Such elections
-are the price of a timeout that is too short for the network, or of a node that returns with a later
+result from a timeout that is too short for the network, or from a node that rejoins with a higher
 term.
 
-A *lease* lets a leader answer reads by its clock alone. Its times are those that nodes report. A
-paused leader notices the end of its lease only when it wakes, so an end may be late, never early.
-Two leases that overlap are therefore no violation by themselves: a lease must not let a read miss a
-write, and ``linearizability`` checks that.
+A *lease* lets a leader serve reads based on its clock alone. Lease times are those that nodes
+report. A paused leader notices the expiry only when it resumes, so a reported end may be late,
+never early. Two overlapping leases are therefore no violation by themselves: a lease must not cause
+a stale read, and ``linearizability`` checks that.
 
 A *split brain* means that an old leader acknowledged writes after a newer one had begun to. The old
-leader's answer may have been in flight during the election. So a write counts only if it was also
-*invoked* after the new leader's first acknowledgement. A term with two leaders counts too, with the
-first one to acknowledge as the old one.
+leader's response may have been in flight during the election. So a write counts only if it was also
+*invoked* after the new leader's first acknowledgement. A term with two leaders counts too, and the
+first of them to acknowledge a write is treated as the old one.
 """
 
 from bisect import bisect_right
@@ -36,53 +36,53 @@ from replication.history import FaultRecord, NodeEvent, Operation, Outcome
 DOWN = "down"
 PAUSED = "paused"
 DISABLING = ("restart", "pause", "partition")  # besides faults that take nodes down
-ASKED = ("transfer", "leave")  # by an operator, to hand over
+ASKED = ("transfer", "leave")  # operator requests that make a leader hand over
 LOST_MAX = 1_000
 _SHOWN_AS = {"pre_candidate": "candidate", "learner": "follower", "unspecified": "follower"}
 
 
 @dataclass(slots=True)
 class Turn:
-    """From ``at_ns`` on a node has ``role`` in ``term``, by its own report."""
+    """A role period: from ``at_ns`` on, a node has ``role`` in ``term``, by its own report."""
 
     node: str
     at_ns: int
     role: str
     term: int
-    leader: str = ""  # as far as the node knows
+    leader: str = ""  # the leader known to this node
 
 
 @dataclass(slots=True)
 class Roles:
-    """The turns of every node in order of time; a dead node is ``down``."""
+    """The role periods of every node in time order; a stopped node has the role ``down``."""
 
     turns: dict[str, list[Turn]]
 
     def at(self, node: str, at_ns: int) -> Turn | None:
-        """Return the turn of ``node`` at a moment, None before its first report."""
+        """Return the role period of ``node`` at ``at_ns``; None before its first report."""
         turns = self.turns.get(node, [])
         index = bisect_right(turns, at_ns, key=lambda turn: turn.at_ns)
         return turns[index - 1] if index else None
 
     def leader_at(self, at_ns: int) -> Turn | None:
-        """Return the turn of the living leader of the highest term, paused or not."""
+        """Return the role period of the live leader with the highest term, even if paused."""
         present = (self.at(node, at_ns) for node in self.turns)
         leading = (turn for turn in present if turn is not None and turn.role == "leader")
         return max(leading, key=lambda turn: (turn.term, turn.node), default=None)
 
     def elections(self) -> list[Turn]:
-        """Return every turn to leader, in order of time."""
-        found = (turn for turns in self.turns.values() for turn in turns if turn.role == "leader")
-        return sorted(found, key=lambda turn: (turn.at_ns, turn.node))
+        """Return every role period of a leader, in time order."""
+        leaders = (turn for turns in self.turns.values() for turn in turns if turn.role == "leader")
+        return sorted(leaders, key=lambda turn: (turn.at_ns, turn.node))
 
     def elected_after(self, at_ns: int, above_term: int) -> Turn | None:
-        """Return the first turn to leader in a term above ``above_term``."""
+        """Return the first leader elected after ``at_ns`` in a term above ``above_term``."""
         later = (turn for turn in self.elections() if turn.at_ns > at_ns and turn.term > above_term)
         return next(later, None)
 
 
 def roles(view: View) -> Roles:
-    """Return the turns of every node; call through ``View.once``."""
+    """Return the role periods of every node; call through ``View.once``."""
     turns: dict[str, list[Turn]] = defaultdict(list, {node: [] for node in view.history.nodes})
     for event in view.events:
         match event.name:
@@ -98,10 +98,10 @@ def roles(view: View) -> Roles:
         if window.fault.takes_down or window.fault.kind == "restart":
             for node in window.fault.nodes:
                 turns[node].append(Turn(node, window.start_ns, DOWN, 0))
-    for mine in turns.values():
-        mine.sort(key=lambda turn: turn.at_ns)
+    for node_turns in turns.values():
+        node_turns.sort(key=lambda turn: turn.at_ns)
         # A node that stops or starts reports no term: it still has its last one.
-        for before, turn in pairwise(mine):
+        for before, turn in pairwise(node_turns):
             turn.term = turn.term or before.term
     return Roles(turns)
 
@@ -114,28 +114,30 @@ def role_periods(view: View) -> list[RolePeriod]:
     """Return the roles of every node during the load; call through ``View.once``."""
     history = view.history
     start_ns, end_ns = history.load_start_ns, max(history.settle_end_ns, history.load_end_ns)
-    joins = [each.start_ns for each in view.faults if each.fault.kind in ("join", "replace")]
-    found: list[RolePeriod] = []
+    joins = [window.start_ns for window in view.faults if window.fault.kind in ("join", "replace")]
+    periods: list[RolePeriod] = []
     for node in history.nodes:
         turns = view.once(roles).turns.get(node, [])
         # A spare node reports nothing before it joins.
         spare = bool(joins and turns) and joins[0] < turns[0].at_ns
-        unheard = Turn(node, start_ns, DOWN if spare else _role_at_start(view), 0)
+        initial = Turn(node, start_ns, DOWN if spare else _role_at_start(view), 0)
         pauses = [
-            each for each in view.faults if each.fault.kind == "pause" and node in each.fault.nodes
+            window
+            for window in view.faults
+            if window.fault.kind == "pause" and node in window.fault.nodes
         ]
-        moments = {start_ns, end_ns, *(turn.at_ns for turn in turns)}
-        moments.update(at_ns for each in pauses for at_ns in (each.start_ns, each.end_ns))
-        for begin, end in pairwise(sorted(at for at in moments if start_ns <= at <= end_ns)):
-            turn = view.once(roles).at(node, begin) or unheard
-            paused = any(each.start_ns <= begin < each.end_ns for each in pauses)
+        edges_ns = {start_ns, end_ns, *(turn.at_ns for turn in turns)}
+        edges_ns.update(at_ns for pause in pauses for at_ns in (pause.start_ns, pause.end_ns))
+        for begin, end in pairwise(sorted(at for at in edges_ns if start_ns <= at <= end_ns)):
+            turn = view.once(roles).at(node, begin) or initial
+            paused = any(pause.start_ns <= begin < pause.end_ns for pause in pauses)
             role = PAUSED if paused else _SHOWN_AS.get(turn.role, turn.role)
-            last = found[-1] if found else None
+            last = periods[-1] if periods else None
             if last and (last.node, last.role, last.term) == (node, role, turn.term):
                 last.end_ns = end
             else:
-                found.append(RolePeriod(node, begin, end, role, turn.term))
-    return found
+                periods.append(RolePeriod(node, begin, end, role, turn.term))
+    return periods
 
 
 def nodes_on_sides(view: View, fault: FaultRecord) -> set[str]:
@@ -144,14 +146,14 @@ def nodes_on_sides(view: View, fault: FaultRecord) -> set[str]:
 
 
 def disables(fault: FaultRecord) -> bool:
-    """Return whether the fault keeps its nodes from their work."""
+    """Return whether the fault stops, restarts, pauses or partitions its nodes."""
     return fault.takes_down or fault.kind in DISABLING
 
 
 def struck_nodes(view: View, window: Window) -> list[str]:
-    """Return the nodes that cannot continue as before; in a partition, those without a majority.
+    """Return the nodes that a fault affects; in a partition, those outside the majority.
 
-    On a side with leaders these are all nodes, if the fault leaves no majority.
+    In a leader-based system, a fault that leaves no majority affects all nodes.
     """
     if view.history.promises.has_leader and _takes_the_majority(view, window):
         return list(view.history.nodes)
@@ -162,15 +164,15 @@ def _takes_the_majority(view: View, window: Window) -> bool:
     """Return whether the nodes had a majority before the fault and have none during it."""
     if not disables(window.fault):
         return False
-    gone = {
+    already_down = {
         node
         for other in view.faults
         if other is not window and disables(other.fault) and lasts_at(other, window.start_ns)
         for node in _hit(view, other.fault)
     }
     size = len(view.history.nodes)
-    both = gone.union(_hit(view, window.fault))
-    return 2 * (size - len(gone)) > size >= 2 * (size - len(both))
+    both = already_down.union(_hit(view, window.fault))
+    return 2 * (size - len(already_down)) > size >= 2 * (size - len(both))
 
 
 def lasts_at(window: Window, at_ns: int) -> bool:
@@ -187,68 +189,72 @@ def _hit(view: View, fault: FaultRecord) -> list[str]:
 
 
 def elections(view: View, start_ns: int, end_ns: int, last_term: int) -> Leadership:
-    """Return the elections after ``start_ns`` and before ``end_ns``; ``last_term`` came before."""
-    stood = [each for each in view.told("election_started") if start_ns < each.time_ns < end_ns]
-    began = [each.number("term") for each in stood if not each.fields.get("pre_vote")]
-    changed = [
-        each.number("term")
-        for each in view.told("role_changed")
-        if start_ns < each.time_ns < end_ns
+    """Count the elections between ``start_ns`` and ``end_ns``; ``last_term`` is the prior term."""
+    candidacies = [
+        event for event in view.told("election_started") if start_ns < event.time_ns < end_ns
+    ]
+    started_terms = [
+        event.number("term") for event in candidacies if not event.fields.get("pre_vote")
+    ]
+    reported_terms = [
+        event.number("term")
+        for event in view.told("role_changed")
+        if start_ns < event.time_ns < end_ns
     ]
     turns = view.once(roles).elections()
     return Leadership(
-        elections=len(began),
-        needless=sum(_is_needless(view, event) for event in stood),
-        pre_votes=len(stood) - len(began),
-        split_votes=len(set(began) - {turn.term for turn in turns}),
-        terms=max([0, *(term - last_term for term in began + changed)]),
+        elections=len(started_terms),
+        needless=sum(_is_needless(view, event) for event in candidacies),
+        pre_votes=len(candidacies) - len(started_terms),
+        split_votes=len(set(started_terms) - {turn.term for turn in turns}),
+        terms=max([0, *(term - last_term for term in started_terms + reported_terms)]),
         changes=sum(start_ns < turn.at_ns < end_ns for turn in turns),
     )
 
 
 def leadership(view: View) -> Leadership | None:
-    """Return the elections during the load; None without terms."""
+    """Return election counts for the load phase; None for a system without a leader."""
     history = view.history
     if not history.promises.has_leader:
         return None
-    turns = [turn for mine in view.once(roles).turns.values() for turn in mine]
+    turns = [turn for node_turns in view.once(roles).turns.values() for turn in node_turns]
     before = max((turn.term for turn in turns if turn.at_ns <= history.load_start_ns), default=0)
     return elections(view, history.load_start_ns, history.load_end_ns, before)
 
 
 def _is_needless(view: View, event: NodeEvent) -> bool:
-    led = [turn for turn in view.once(roles).elections() if turn.at_ns < event.time_ns]
-    if event.fields.get("pre_vote") or not led:
+    leaders = [turn for turn in view.once(roles).elections() if turn.at_ns < event.time_ns]
+    if event.fields.get("pre_vote") or not leaders:
         return False
-    # A transfer names no node: it is for the present leader.
+    # A transfer names no node: it applies to the current leader.
     return not any(
-        (each.fault.kind == "transfer" or led[-1].node in struck_nodes(view, each))
-        for each in view.faults
-        if (disables(each.fault) or each.fault.kind in ASKED)
-        and each.meets(led[-1].at_ns, event.time_ns)
+        (window.fault.kind == "transfer" or leaders[-1].node in struck_nodes(view, window))
+        for window in view.faults
+        if (disables(window.fault) or window.fault.kind in ASKED)
+        and window.meets(leaders[-1].at_ns, event.time_ns)
     )
 
 
 def leases(view: View) -> list[LeasePeriod]:
-    found: list[LeasePeriod] = []
-    held: dict[str, LeasePeriod] = {}
+    periods: list[LeasePeriod] = []
+    active: dict[str, LeasePeriod] = {}
     for event in view.told("lease_changed"):
         # Later events are those of the cluster being stopped.
         if event.time_ns > view.history.settle_end_ns:
             break
-        before = held.pop(event.node, None)
+        before = active.pop(event.node, None)
         if before is not None:
             _end(view, before, event)
         if event.fields.get("held"):
-            held[event.node] = LeasePeriod(event.node, event.number("term"), event.time_ns)
-            found.append(held[event.node])
-    for each in held.values():
-        _end(view, each, None)
-    return found
+            active[event.node] = LeasePeriod(event.node, event.number("term"), event.time_ns)
+            periods.append(active[event.node])
+    for lease in active.values():
+        _end(view, lease, None)
+    return periods
 
 
 def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
-    """Note how a lease ended: with its node, by the node's next report, or not at all."""
+    """Record the end of a lease, if any: its node stopped, or reported the next lease change."""
     until_ns = view.history.settle_end_ns if event is None else event.time_ns
     for turn in view.once(roles).turns.get(lease.node, []):
         if turn.role == DOWN and lease.start_ns < turn.at_ns <= until_ns:
@@ -260,9 +266,9 @@ def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
 
 
 def standbys(view: View) -> list[StandbyNote]:
-    """Return what primaries reported about their standbys since the load began, in order of time.
+    """Return the primaries' reports on their standbys since the load began, in time order.
 
-    A primary that no longer waits for standbys acknowledges writes that are on one disk only.
+    A primary that stops waiting for standbys acknowledges writes that are on one disk only.
     """
     history = view.history
     return [
@@ -277,23 +283,23 @@ def split_brains(view: View) -> list[SplitBrain]:
     """Return every pair of leaders that acknowledged at the same time, in order of time."""
     promises = view.history.promises
     if not promises.has_leader or promises.forwards:
-        return []  # the node that answers need not lead
-    acknowledged: dict[tuple[str, int], list[Operation]] = {}  # by node and term, in order of ends
+        return []  # the responding node need not be the leader
+    acknowledged: dict[tuple[str, int], list[Operation]] = {}  # key: (node, term); sorted by end
     for write in sorted(view.writes.values(), key=ended):
         if write.outcome is Outcome.OK and write.node is not None:
             acknowledged.setdefault((write.node, write.term or 0), []).append(write)
-    gone = {each.write_id for each in view.once(lost_writes)}
-    found = []
+    lost_ids = {write.write_id for write in view.once(lost_writes)}
+    overlaps = []
     for (old, old_term), old_writes in acknowledged.items():
         for (new, new_term), new_writes in acknowledged.items():
             begun_ns = end_ns(new_writes[0])
-            late = [each for each in old_writes if each.invoke_ns > begun_ns]
+            late = [write for write in old_writes if write.invoke_ns > begun_ns]
             later = (new_term, begun_ns) > (old_term, end_ns(old_writes[0]))
             if new == old or not later or not late:
                 continue
             until_ns = end_ns(late[-1])
-            lost = [each.write_id or "" for each in late if each.write_id in gone]
-            found.append(
+            lost = [write.write_id or "" for write in late if write.write_id in lost_ids]
+            overlaps.append(
                 SplitBrain(
                     old=old,
                     old_term=old_term,
@@ -302,9 +308,9 @@ def split_brains(view: View) -> list[SplitBrain]:
                     start_ns=begun_ns,
                     end_ns=until_ns,
                     old_writes=len(late),
-                    new_writes=sum(end_ns(each) <= until_ns for each in new_writes),
+                    new_writes=sum(end_ns(write) <= until_ns for write in new_writes),
                     lost_count=len(lost),
                     lost=lost[:LOST_MAX],
                 )
             )
-    return sorted(found, key=lambda each: each.start_ns)
+    return sorted(overlaps, key=lambda overlap: overlap.start_ns)

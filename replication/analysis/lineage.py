@@ -1,17 +1,17 @@
-"""Which write replaced which, and which versions existed together until then.
+"""Version lineage: which write replaced which, and which versions were siblings until then.
 
-This says what a store that lost nothing could have returned.
+The lineage determines the results that a store without data loss could have returned.
 
 A read that had to see a write w, but returned other versions, is correct if one of them may have
-replaced w. That depends on how the store decides:
+replaced w. That depends on the store's conflict resolution:
 
-- one order per key: not if it took effect before w began;
-- siblings: only if its writer had read w, directly or through others (``replaced``);
-- last-write-wins: not if its timestamp is lower; without both timestamps it may have.
+- total order per key: any version, unless it took effect before w began;
+- siblings: only a version whose writer had read w, directly or transitively (``replaced``);
+- last-write-wins: any version, unless both timestamps are known and its own is lower.
 
-A read that returned nothing is correct if a delete may have come after w, or if w is one. If
-siblings are kept, a purged delete counts too, since nothing of it is left to be replaced. But a
-read that returns what this delete had read is wrong: the value is back.
+A read that returned nothing is correct if w is a delete or a delete may have followed w. If
+siblings are kept, a purged delete counts too, since it leaves no tombstone to be replaced. But a
+read that returns a version which this delete had read is wrong: the value was resurrected.
 """
 
 from bisect import bisect_left
@@ -26,65 +26,66 @@ from replication.history import NodeEvent, Operation, OperationKind, Outcome, Se
 
 
 def replaced(view: View) -> dict[str, list[str]]:
-    """Return by write id which writes each one knowingly replaces; call through ``View.once``.
+    """Map each write id to the writes that it knowingly replaces; call through ``View.once``.
 
-    These are ``based_on``. A successful compare-and-set has also replaced what it expected: a write
-    of that value, or a delete. The cluster does not say which one, so all possible ones are listed.
+    These are its ``based_on``. A successful compare-and-set also replaces the version that it
+    expected: a write of that value, or a delete. The cluster does not report which one, so all
+    candidates are listed.
     """
-    found = {write_id: write.based_on for write_id, write in view.writes.items()}
+    bases = {write_id: write.based_on for write_id, write in view.writes.items()}
     for operations in view.by_key.values():
-        writes = [each for each in operations if each.kind.is_write]
-        writes = [each for each in writes if each.outcome is not Outcome.FAIL]
-        swaps = [each for each in writes if each.kind is OperationKind.COMPARE_AND_SET]
+        writes = [op for op in operations if op.kind.is_write]
+        writes = [op for op in writes if op.outcome is not Outcome.FAIL]
+        swaps = [op for op in writes if op.kind is OperationKind.COMPARE_AND_SET]
         if swaps:
-            _add_conditions(found, swaps, sorted(writes, key=end_ns))
-    return found
+            _add_conditions(bases, swaps, sorted(writes, key=end_ns))
+    return bases
 
 
 def _add_conditions(
     found: dict[str, list[str]], swaps: list[Operation], writes: list[Operation]
 ) -> None:
-    ends = [end_ns(each) for each in writes]
-    acknowledged = sorted((each for each in swaps if each.outcome is Outcome.OK), key=end_ns)
-    swap_ends = [end_ns(each) for each in acknowledged]
-    last_begun = list(accumulate((each.invoke_ns for each in acknowledged), max))
+    ends = [end_ns(write) for write in writes]
+    acknowledged = sorted((swap for swap in swaps if swap.outcome is Outcome.OK), key=end_ns)
+    swap_ends = [end_ns(swap) for swap in acknowledged]
+    last_begun = list(accumulate((swap.invoke_ns for swap in acknowledged), max))
     for swap in swaps:
         before = bisect_left(swap_ends, swap.invoke_ns)
-        # An earlier compare-and-set replaced what had ended when it began.
+        # An earlier compare-and-set replaced the writes that completed before it began.
         first = bisect_left(ends, last_begun[before - 1]) if before else 0
         conditions = [
-            each.write_id
-            for each in writes[first:]
-            if each is not swap
-            and each.invoke_ns <= end_ns(swap)
-            and (each.kind is OperationKind.DELETE or each.value == swap.expected)
+            write.write_id
+            for write in writes[first:]
+            if write is not swap
+            and write.invoke_ns <= end_ns(swap)
+            and (write.kind is OperationKind.DELETE or write.value == swap.expected)
         ]
-        every = [*swap.based_on, *filter(None, conditions)]
-        found[swap.write_id or ""] = list(dict.fromkeys(every))
+        bases = [*swap.based_on, *filter(None, conditions)]
+        found[swap.write_id or ""] = list(dict.fromkeys(bases))
 
 
 def purged_deletes(view: View) -> dict[str, int]:
     """Return by write id when nodes first purged a delete's tombstone."""
-    found: dict[str, int] = {}
+    purged_ns: dict[str, int] = {}
     for event in view.told("tombstone_purged"):
         for write_id in event.fields["write_ids"]:
-            found.setdefault(write_id, event.time_ns)
-    return found
+            purged_ns.setdefault(write_id, event.time_ns)
+    return purged_ns
 
 
 def undone_deletes(view: View) -> list[NodeEvent]:
-    """Return the first event of each delete that came undone, however many replicas report it."""
+    """Return one event per delete that was undone: the first, if several replicas report it."""
     deleted_by = {
-        covered: each
-        for each in view.once(purged_deletes)
-        if each in view.writes
-        for covered in view.writes[each].based_on
+        covered: delete_id
+        for delete_id in view.once(purged_deletes)
+        if delete_id in view.writes
+        for covered in view.writes[delete_id].based_on
     }
-    found: dict[str, NodeEvent] = {}
+    first_events: dict[str, NodeEvent] = {}
     for event in view.told("delete_undone"):
         returned = event.fields["version"]["write_id"]
-        found.setdefault(deleted_by.get(returned, returned), event)
-    return list(found.values())
+        first_events.setdefault(deleted_by.get(returned, returned), event)
+    return list(first_events.values())
 
 
 def accepted_writes(view: View) -> set[str]:
@@ -112,17 +113,17 @@ def accepted_writes(view: View) -> set[str]:
 
 def covered_by(view: View) -> dict[str, list[Operation]]:
     """Return the accepted writes that knowingly replaced each write; call through ``View.once``."""
-    found: dict[str, list[Operation]] = {}
+    successors: dict[str, list[Operation]] = {}
     for write_id, write in view.writes.items():
         if write_id in view.once(accepted_writes):
             for covered in view.once(replaced)[write_id]:
                 if covered != write_id:
-                    found.setdefault(covered, []).append(write)
-    return found
+                    successors.setdefault(covered, []).append(write)
+    return successors
 
 
 class Lineage:
-    """The answers for one history: ``view.once(Lineage)``."""
+    """Lineage queries for one history; obtain it with ``view.once(Lineage)``."""
 
     def __init__(self, view: View) -> None:
         self._view = view
@@ -130,11 +131,11 @@ class Lineage:
         self._siblings = view.history.promises.keeps_siblings
         self.by_timestamp = not (self._register or self._siblings)
         self._timestamps = _timestamps(view) if self.by_timestamp else {}
-        self._descends: dict[str, dict[str, bool]] = {}  # by ancestor: what descends from it
+        self._descends: dict[str, dict[str, bool]] = {}  # cache: ancestor -> write id -> descends
         self._deletes: dict[str, list[Operation]] = defaultdict(list)  # by key
-        for each in view.operations:
-            if each.kind is OperationKind.DELETE and each.outcome is not Outcome.FAIL:
-                self._deletes[each.key].append(each)
+        for op in view.operations:
+            if op.kind is OperationKind.DELETE and op.outcome is not Outcome.FAIL:
+                self._deletes[op.key].append(op)
 
     def lacks(self, read: Operation, write: Operation) -> bool:
         """Return whether ``read`` certainly shows a state without ``write``."""
@@ -142,7 +143,7 @@ class Lineage:
             return False
         if not read.seen:
             return write.kind is not OperationKind.DELETE and not any(
-                self.may_replace(each, write) for each in self._deletes[read.key]
+                self.may_replace(delete, write) for delete in self._deletes[read.key]
             )
         for version in read.seen:
             source = self._view.writes.get(version.write_id)
@@ -151,9 +152,9 @@ class Lineage:
         return not (self._siblings and self.forgotten(read, write))
 
     def may_be_back(self, read: Operation) -> bool:
-        """Return whether ``read`` shows a write that may have taken effect once more."""
-        again = self._view.once(took_effect_again)
-        return any(version.write_id in again for version in read.seen)
+        """Return whether ``read`` returns a write that a retry may have applied again."""
+        reapplied = self._view.once(took_effect_again)
+        return any(version.write_id in reapplied for version in read.seen)
 
     def forgotten(self, read: Operation, write: Operation) -> bool:
         """Return whether a purged delete explains why ``read`` shows nothing of ``write``."""
@@ -162,7 +163,7 @@ class Lineage:
             delete.write_id in purged
             and purged[delete.write_id] <= end_ns(read)
             and self.descends(delete.write_id, write)
-            and not any(self.descends(delete.write_id, each) for each in seen)
+            and not any(self.descends(delete.write_id, source) for source in seen)
             for delete in self._deletes[read.key]
         )
 
@@ -177,9 +178,9 @@ class Lineage:
         if self._register:
             effective_ns = self._view.effective_end_ns(newer.write_id)
             return effective_ns is None or effective_ns >= older.invoke_ns
-        mine = self._timestamps.get(newer.write_id)
-        other = self._timestamps.get(older.write_id)
-        return mine is None or other is None or mine >= other
+        newer_ns = self._timestamps.get(newer.write_id)
+        older_ns = self._timestamps.get(older.write_id)
+        return newer_ns is None or older_ns is None or newer_ns >= older_ns
 
     def outdates(self, newer: Operation, older: Operation) -> bool:
         """Return whether every read that lacks ``older`` also lacks ``newer``."""
@@ -189,14 +190,14 @@ class Lineage:
             return self.descends(newer.write_id, older)
         if self._register:
             return newer.invoke_ns >= older.invoke_ns
-        mine = self._timestamps.get(newer.write_id)
-        other = self._timestamps.get(older.write_id)
-        return other is None or (mine is not None and mine >= other)
+        newer_ns = self._timestamps.get(newer.write_id)
+        older_ns = self._timestamps.get(older.write_id)
+        return older_ns is None or (newer_ns is not None and newer_ns >= older_ns)
 
     def descends(self, write_id: str, ancestor: Operation) -> bool:
-        """Return whether a write had read ``ancestor``, directly or through others.
+        """Return whether a write had read ``ancestor``, directly or transitively.
 
-        The replaced writes are followed from write to write, once for each ancestor.
+        This walks the ``replaced`` graph, and caches the results for each ancestor.
         """
         assert ancestor.write_id is not None, "a write has an id"
         known = self._descends.setdefault(ancestor.write_id, {ancestor.write_id: True})
@@ -207,9 +208,9 @@ class Lineage:
         waiting = [write_id]
         while waiting:
             descendant = waiting.pop()
-            each = self._view.writes.get(descendant)
+            write = self._view.writes.get(descendant)
             # A write that ended before the ancestor began does not descend from it.
-            if each is None or end_ns(each) < ancestor.invoke_ns:
+            if write is None or end_ns(write) < ancestor.invoke_ns:
                 continue
             for base in bases[descendant]:
                 if known.get(base):
@@ -223,9 +224,9 @@ class Lineage:
 
 
 def took_effect_again(view: View) -> set[str]:
-    """Return the writes that may have replaced later ones when they were sent again.
+    """Return the writes whose retries may have overwritten later writes.
 
-    Each time they got another timestamp. Call through ``View.once``.
+    Each retry got a new timestamp. Call through ``View.once``.
     """
     if view.history.promises.idempotent:
         return set()
@@ -234,26 +235,26 @@ def took_effect_again(view: View) -> set[str]:
 
 def _timestamps(view: View) -> dict[str, int]:
     """Return the timestamps of writes that have only one."""
-    again = view.once(took_effect_again)
-    seen = [version for each in view.operations for version in each.seen]
-    held = [version for each in view.history.contents for version in each.versions]
+    reapplied = view.once(took_effect_again)
+    seen = [version for op in view.operations for version in op.seen]
+    stored = [version for replica in view.history.contents for version in replica.versions]
     return {
-        each.write_id: each.timestamp_ns
-        for each in seen + held
-        if each.timestamp_ns is not None and each.write_id not in again
+        version.write_id: version.timestamp_ns
+        for version in seen + stored
+        if version.timestamp_ns is not None and version.write_id not in reapplied
     }
 
 
 class Latest:
-    """Finds the last operation on a key to begin, among those that had ended by a given time."""
+    """Finds the most recently invoked operation among those completed by a given time."""
 
     def __init__(self, operations: Iterable[Operation]) -> None:
-        done = sorted((each for each in operations if each.complete_ns is not None), key=ended)
-        self._ends = [end_ns(each) for each in done]
+        done = sorted((op for op in operations if op.complete_ns is not None), key=ended)
+        self._ends = [end_ns(op) for op in done]
         self._latest = list(accumulate(done, _later))
 
     def before(self, at_ns: int) -> Operation | None:
-        """Return it for the operations that ended before ``at_ns``."""
+        """Return the most recently invoked operation that completed before ``at_ns``."""
         position = bisect_left(self._ends, at_ns)
         return self._latest[position - 1] if position else None
 
@@ -264,9 +265,9 @@ def _later(one: Operation, other: Operation) -> Operation:
 
 @dataclass(slots=True)
 class Episode:
-    """Versions of one key that were siblings, and all that joined them until the end.
+    """A sibling set: concurrent versions of one key, including any that joined them later.
 
-    ``live`` are those not known to be replaced; with only one left the episode is over.
+    ``live`` holds the versions not known to be replaced. The episode ends when only one is left.
     """
 
     key: str
@@ -274,7 +275,7 @@ class Episode:
     node: str | None
     versions: dict[str, SeenVersion] = field(default_factory=dict)  # by write id
     live: set[str] = field(default_factory=set)
-    largest: int = 0  # the most live ones at once
+    largest: int = 0  # maximum number of simultaneously live versions
     resolved_by: str | None = None
     dropped_by: str | None = None  # last-write-wins: the write that won
     ended_at_ns: int | None = None
@@ -283,13 +284,13 @@ class Episode:
 @dataclass(slots=True)
 class Episodes:
     found: list[Episode] = field(default_factory=list)
-    largest: int = 0  # the most live versions and tombstones at once
-    dropped: dict[str, str] = field(default_factory=dict)  # lww: write id -> the winner's
+    largest: int = 0  # maximum number of simultaneous siblings, tombstones included
+    dropped: dict[str, str] = field(default_factory=dict)  # last-write-wins: loser id -> winner id
 
     @property
     def kept(self) -> list[Episode]:
-        """Those that no timestamp decided."""
-        return [each for each in self.found if each.dropped_by is None]
+        """The episodes that were not decided by last-write-wins."""
+        return [episode for episode in self.found if episode.dropped_by is None]
 
 
 def episodes(view: View) -> Episodes:
@@ -301,20 +302,22 @@ def episodes(view: View) -> Episodes:
     result = Episodes()
     by_write: dict[tuple[str, str], Episode] = {}
     for at_ns, node, key, seen, resolver in _sightings(view):
-        known = [by_write.get((key, each.write_id)) for each in seen]
+        known = [by_write.get((key, version.write_id)) for version in seen]
         if resolver is not None:
             # A write covered several versions: the episode is over if no other is left.
-            covered = {each.write_id for each in seen} | _read_by(view, resolver)
-            for found in known:
-                if found is not None and found.ended_at_ns is None:
-                    found.live -= covered
-                    if found.live <= {resolver}:
-                        found.resolved_by, found.ended_at_ns = resolver, at_ns
+            covered = {version.write_id for version in seen} | _read_by(view, resolver)
+            for affected in known:
+                if affected is not None and affected.ended_at_ns is None:
+                    affected.live -= covered
+                    if affected.live <= {resolver}:
+                        affected.resolved_by, affected.ended_at_ns = resolver, at_ns
             continue
         result.largest = max(result.largest, len(seen))
         if all(known):
             continue
-        episode = next((each for each in known if each and each.ended_at_ns is None), None)
+        episode = next(
+            (candidate for candidate in known if candidate and candidate.ended_at_ns is None), None
+        )
         if episode is None:
             episode = Episode(key, at_ns, node)
             result.found.append(episode)
@@ -335,32 +338,32 @@ _Sight = tuple[int, str | None, str, Sequence[SeenVersion], str | None]
 
 
 def _sightings(view: View) -> list[_Sight]:
-    """Return (when, where, key, versions, who replaced them) in order of time.
+    """Return (time, node, key, versions, id of the resolving write) in time order.
 
-    That is every report of more than one version, and every resolution.
+    There is one entry for every observation of siblings and for every resolution.
     """
-    found: list[_Sight] = []
+    sightings: list[_Sight] = []
     for event in view.events:
         key = event.fields.get("key", "")
         if event.name == "siblings_created":
             seen = _versions(event.fields.get("versions", ()))
-            found.append((event.time_ns, event.node, key, seen, None))
+            sightings.append((event.time_ns, event.node, key, seen, None))
         elif event.name == "siblings_resolved":
             seen = _versions(event.fields.get("dropped", ()))
             resolver = event.fields.get("resolved_by") or ""
-            found.append((event.time_ns, event.node, key, seen, resolver))
-    for each in view.operations:
-        if len(each.seen) > 1 and each.outcome is Outcome.OK:
-            at_ns = each.complete_ns or each.invoke_ns
-            found.append((at_ns, each.node, each.key, each.seen, None))
-    return sorted(found, key=lambda each: each[0])
+            sightings.append((event.time_ns, event.node, key, seen, resolver))
+    for op in view.operations:
+        if len(op.seen) > 1 and op.outcome is Outcome.OK:
+            at_ns = op.complete_ns or op.invoke_ns
+            sightings.append((at_ns, op.node, op.key, op.seen, None))
+    return sorted(sightings, key=lambda sighting: sighting[0])
 
 
 def _versions(tellings: Sequence[dict[str, Any]]) -> list[SeenVersion]:
     """Return versions as an event reports them, without values."""
     return [
-        SeenVersion(each["write_id"], bool(each.get("tombstone")), each.get("dot"))
-        for each in tellings
+        SeenVersion(fields["write_id"], bool(fields.get("tombstone")), fields.get("dot"))
+        for fields in tellings
     ]
 
 
@@ -370,13 +373,13 @@ def _read_by(view: View, write_id: str) -> set[str]:
 
 
 def _drop(result: Episodes, event: NodeEvent) -> None:
-    """Note a dropped version: one episode, however many replicas report it."""
+    """Record a version dropped by last-write-wins, once even if several replicas report it."""
     dropped, winner = event.fields.get("dropped"), event.fields.get("winner")
     if dropped and winner and dropped["write_id"] not in result.dropped:
-        by = result.dropped[dropped["write_id"]] = winner["write_id"]
-        versions = {each.write_id: each for each in _versions((dropped, winner))}
+        winner_id = result.dropped[dropped["write_id"]] = winner["write_id"]
+        versions = {version.write_id: version for version in _versions((dropped, winner))}
         episode = Episode(event.fields.get("key", ""), event.time_ns, event.node, versions)
-        episode.dropped_by, episode.ended_at_ns = by, event.time_ns
+        episode.dropped_by, episode.ended_at_ns = winner_id, event.time_ns
         result.found.append(episode)
 
 
@@ -409,14 +412,17 @@ def _resolver(view: View, episode: Episode) -> tuple[str | None, int | None]:
     )
     if not covering:
         return None, None
-    found = max(covering, key=lambda each: (covering[each], -view.writes[each].invoke_ns, each))
-    return found, view.writes[found].complete_ns
+    resolver = max(
+        covering,
+        key=lambda write_id: (covering[write_id], -view.writes[write_id].invoke_ns, write_id),
+    )
+    return resolver, view.writes[resolver].complete_ns
 
 
 def endings(view: View) -> Iterator[tuple[str, str | None, tuple[int, int | None]]]:
     """Yield how each sibling set ended, which client resolved it, and when it began and ended.
 
-    Sets decided by last-write-wins are omitted. One without an end was left.
+    Sets decided by last-write-wins are omitted. An end of None means that the set is unresolved.
     """
     purged = view.once(purged_deletes)
     for episode in view.once(episodes).kept:
@@ -425,16 +431,16 @@ def endings(view: View) -> Iterator[tuple[str, str | None, tuple[int, int | None
         deletes = purged.keys() & episode.versions.keys()
         client = None
         if left(view, episode):
-            way, ended_ns = "left as siblings", None
+            resolution, ended_ns = "left as siblings", None
         elif write is not None:
-            way, client = "replaced by a write that had read them", write.client
+            resolution, client = "replaced by a write that had read them", write.client
             # Not reported: it ended when the resolving write began.
             ended_ns = ended_ns or write.invoke_ns
         elif deletes:
-            way = "purged, since only deletes were left"
-            ended_ns = max(purged[each] for each in deletes)
+            resolution = "purged, since only deletes were left"
+            ended_ns = max(purged[write_id] for write_id in deletes)
         else:
-            way = "gone, no node told why"
-            seen_ns = [view.first_seen_ns.get(each, 0) for each in episode.versions]
+            resolution = "gone, no node told why"
+            seen_ns = [view.first_seen_ns.get(write_id, 0) for write_id in episode.versions]
             ended_ns = max([episode.at_ns, *seen_ns])
-        yield way, client, (episode.at_ns, ended_ns)
+        yield resolution, client, (episode.at_ns, ended_ns)

@@ -101,8 +101,8 @@ def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
 
 def _metrics(template: str) -> set[str]:
     """Return the names of the metrics in a template, whether given by name or by path."""
-    found = (find_measure(name) for name, _ in FIELD.findall(template))
-    return {metric.name for metric in found if metric is not None}
+    metrics = (find_measure(name) for name, _ in FIELD.findall(template))
+    return {metric.name for metric in metrics if metric is not None}
 
 
 def _value(side: SideFindings, name: str) -> float:

@@ -123,8 +123,8 @@ def _races(view: View) -> Callable[[Operation], bool]:
     latest_ends: dict[str, list[int]] = {}
     spans_by_key: dict[str, list[tuple[int, int, int]]] = {}  # start, end, operation index
     for key, operations in view.by_key.items():
-        kept = {version.write_id for version in view.final_versions(key) or ()}
-        surviving = kept | conflicts.built_upon(view, kept)
+        final_ids = {version.write_id for version in view.final_versions(key) or ()}
+        surviving = final_ids | conflicts.built_upon(view, final_ids)
         last_read_ns: dict[str, int] = {}
         spans = spans_by_key[key] = []
         for operation in operations:

@@ -1,6 +1,6 @@
 """Looks up and formats the metrics of a side.
 
-A measure has a path through the findings: names of fields, keys and positions, with dots between::
+A metric is addressed by a dotted path through the findings: field names, keys and positions::
 
     writes.p99_ms
     findings.durability.counts.lost
@@ -9,8 +9,8 @@ A measure has a path through the findings: names of fields, keys and positions, 
     failovers.0.steps.elected.after_fault_ns        (an element by its name)
     availability.writes_of_the_minority_during_fault_1.ok_share
 
-"_" and "-" stand for the blanks and dots of a name, and ``_ms`` gives a field that ends in ``_ns``
-in milliseconds. ``plan.measures`` has short names for the common paths, and the form of answers.
+"_" and "-" replace the spaces and dots of a name, and ``_ms`` gives a field that ends in ``_ns`` in
+milliseconds. ``plan.measures`` defines short names for common paths, and the headline syntax.
 """
 
 import re
@@ -44,7 +44,7 @@ _hints = cache(get_type_hints)  # needed for every expectation of every scenario
 
 
 def measure_problem(path: str) -> str | None:
-    """Return what is wrong with the name or path of a measure, None if it can lead to a number.
+    """Return an error message for a metric name or path; None if it can resolve to a number.
 
     Keys of mappings are unknown before a run, except the names of checks.
     """
@@ -84,7 +84,7 @@ def measure_problem(path: str) -> str | None:
 
 def _without_none(kind: Any) -> Any:
     if get_origin(kind) in (Union, UnionType):
-        return next(each for each in get_args(kind) if each is not NoneType)
+        return next(member for member in get_args(kind) if member is not NoneType)
     return kind
 
 
@@ -94,7 +94,7 @@ def _suggestion(part: str, known: Sequence[str]) -> str:
 
 
 def _field_name(part: str, known: Mapping[str, Any]) -> str | None:
-    """Return the field that ``part`` means, also if it asks for milliseconds of nanoseconds."""
+    """Return the field named by ``part``, where ``x_ms`` also matches ``x_ns``."""
     if part in known:
         return part
     in_ns = f"{part.removesuffix('_ms')}_ns"
@@ -109,12 +109,12 @@ class SeedMedians(SideFindings):
 
 
 def over_seeds(runs: Sequence[SideFindings]) -> SideFindings:
-    """Return the findings that stand for several runs of one side."""
+    """Return the findings that summarise several runs of one side."""
     if len(runs) == 1:
         return runs[0]
 
     def gravity(run: SideFindings) -> tuple[bool, bool, int, int]:
-        violated = sum(found.verdict is Verdict.VIOLATED for found in run.findings.values())
+        violated = sum(finding.verdict is Verdict.VIOLATED for finding in run.findings.values())
         return bool(run.problems), run.machine.too_busy, [*Verdict].index(run.verdict), violated
 
     worst = max(runs, key=gravity)
@@ -122,14 +122,14 @@ def over_seeds(runs: Sequence[SideFindings]) -> SideFindings:
 
 
 def measure(side: SideFindings, name: str) -> float | None:
-    """Return the measure with this name or path; None if this run does not have it."""
+    """Return the value of a metric, by name or path; None if this run does not have it."""
     if isinstance(side, SeedMedians):
-        return median(found) if (found := values(side, name)) else None
+        return median(per_seed) if (per_seed := values(side, name)) else None
     return _follow(side, measure_path(name).split("."))
 
 
 def values(side: SideFindings, name: str) -> list[float]:
-    """Return the value of a metric in each run that ``side`` stands for and that has it."""
+    """Return the value of a metric in each of the side's runs that has it."""
     runs = side.runs if isinstance(side, SeedMedians) else [side]
     return [value for run in runs if (value := measure(run, name)) is not None]
 
@@ -142,20 +142,20 @@ def is_lower_bound(side: SideFindings, name: str) -> bool:
 
 
 def row(side: SideFindings) -> dict[str, Any]:
-    """Return what a side is, and every measure by its name; durations are milliseconds."""
-    found: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}
-    found["verdict"] = side.verdict.value
-    for each in MEASURES:
-        value, unit = measure(side, each.path), unit_ns(each.path)
-        found[each.name] = value * unit / MILLISECOND_NS if value is not None and unit else value
-    return found
+    """Return the side's identity, verdict and every metric by name; durations are milliseconds."""
+    result: dict[str, Any] = {"seed": side.seed, "side": side.family, "system": side.title}
+    result["verdict"] = side.verdict.value
+    for metric in MEASURES:
+        value, unit = measure(side, metric.path), unit_ns(metric.path)
+        result[metric.name] = value * unit / MILLISECOND_NS if value is not None and unit else value
+    return result
 
 
 def _follow(here: Any, parts: Sequence[str]) -> float | None:
     for number, part in enumerate(parts):
         if part == GREATEST:
-            found = (_follow(each, parts[number + 1 :]) for each in here)
-            return max((each for each in found if each is not None), default=None)
+            results = (_follow(item, parts[number + 1 :]) for item in here)
+            return max((value for value in results if value is not None), default=None)
         here = _step(here, part)
         if here is None:
             return None
@@ -168,7 +168,7 @@ def _step(here: Any, part: str) -> Any:
             return len(here)
         if not part.lstrip("-").isdigit():
             return next(
-                (each for each in here if spelled(getattr(each, "name", "")) == spelled(part)), None
+                (item for item in here if spelled(getattr(item, "name", "")) == spelled(part)), None
             )
         position = int(part)
         return here[position] if -len(here) <= position < len(here) else None
@@ -177,7 +177,7 @@ def _step(here: Any, part: str) -> Any:
         return next((value for name, value in here.items() if spelled(str(name)) == wanted), None)
     if not is_dataclass(here):
         return None
-    name = _field_name(part, {each.name: None for each in fields(here)})
+    name = _field_name(part, {field.name: None for field in fields(here)})
     if name is None:
         return None
     value = getattr(here, name)
@@ -185,7 +185,7 @@ def _step(here: Any, part: str) -> Any:
 
 
 def spelled(name: str) -> str:
-    """Return a name in the spelling of paths."""
+    """Return a name as it is spelled in a metric path."""
     return re.sub("[ .-]", "_", name)
 
 
@@ -200,19 +200,19 @@ _WRITTEN: Mapping[Unit, Callable[[float], str]] = {
 
 
 def written(name: str, value: float | None) -> str:
-    """Return a measure, given by its name or path, as every reader sees it."""
+    """Format the value of a metric, given by name or path, the same way for every report."""
     if value is None:
         return amounts.DASH
-    found = find_measure(name)
-    if not value and found is not None and found.is_outage:
+    metric = find_measure(name)
+    if not value and metric is not None and metric.is_outage:
         return NO_OUTAGE
     if unit := unit_ns(name):
         return amounts.duration_ns(value * unit)
-    if found is None:
+    if metric is None:
         return amounts.number(value) if value % 1 else amounts.count(round(value))
-    return _WRITTEN[found.unit](value)
+    return _WRITTEN[metric.unit](value)
 
 
 def have_other_disks(sides: Iterable[SideFindings]) -> bool:
-    """Whether only some had simulated disks, so that their latencies don't compare."""
+    """Return whether only some sides had simulated disks, making latencies incomparable."""
     return len({side.simulated_disks for side in sides}) > 1

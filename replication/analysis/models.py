@@ -1,9 +1,10 @@
-"""Sequential objects for the search: what each operation does to a state, or demands of it.
+"""Sequential specifications for the linearizability search: effects and preconditions.
 
-Our own histories are registers, one for each key (``registers``); some reads fit none.
+This framework's own histories are modelled as one register per key (``registers``). Some reads are
+impossible for any register, and are reported separately.
 
-A state is a tuple, so that it can be hashed and is never None. A read whose result is not known
-demands nothing. Values are compared as they stand: 1 is not "1".
+A state is a tuple, so that it is hashable and never None. A read with an unknown result has no
+precondition. Values are compared without conversion: 1 is not "1".
 """
 
 from collections.abc import Callable, Hashable, Sequence
@@ -17,12 +18,12 @@ from replication.analysis.view import View
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
 State: TypeAlias = tuple[Any, ...]
-UNREAD = object()  # the result of a read that returned nothing to judge
+UNREAD = object()  # marks a read without a result to check
 
 
 @dataclass(frozen=True, slots=True)
 class Register:
-    """One value: read, write, cas from one value to another, and cas that was refused."""
+    """A single value. Actions: read, write, cas, and refused (a cas whose comparison failed)."""
 
     start: Any = None
 
@@ -46,7 +47,7 @@ class Register:
         return action.name in ("write", "cas")
 
     def needs(self, action: Action) -> Hashable | None:
-        """The value in a tuple, since None is a value."""
+        """Return the required value, wrapped in a tuple because None is a valid value."""
         if action.name == "read" and action.result is not UNREAD:
             return (action.result,)
         return (action.argument[0],) if action.name == "cas" else None
@@ -59,7 +60,7 @@ class Register:
 
 @dataclass(frozen=True, slots=True)
 class Accumulator:
-    """An object of which an operation sets a part: nothing is known to be needed."""
+    """An object whose operations update only part of the state, so ``needs`` gives no hints."""
 
     initial: State
     apply: Callable[[State, Action], State | None]
@@ -80,7 +81,7 @@ def _count(state: State, action: Action) -> State | None:
 
 
 def _append(state: State, action: Action) -> State | None:
-    """A state is the parts in order; a text is read as its parts joined."""
+    """Apply a list action. The state is the appended parts; a string read shows them joined."""
     if action.name == "append":
         return (*state, action.argument)
     if action.name == "write":
@@ -94,24 +95,26 @@ def _append(state: State, action: Action) -> State | None:
 
 
 def _collect(state: State, action: Action) -> State | None:
-    """A state is the elements in order of their texts."""
+    """Apply a set action. The state is the elements, sorted by their string form."""
     if action.name == "add":
         return state if action.argument in state else _ordered((*state, action.argument))
     return state if action.result is UNREAD or state == _ordered(action.result or ()) else None
 
 
 def _ordered(elements: Any) -> State:
-    return tuple(sorted(set(elements), key=lambda each: (str(type(each)), str(each))))
+    return tuple(sorted(set(elements), key=lambda element: (str(type(element)), str(element))))
 
 
 def _queue(state: State, action: Action) -> State | None:
-    """Take any element; ``_fifo`` takes the first."""
+    """Apply an unordered queue action: a dequeue may return any element, unlike in ``_fifo``."""
     if action.name == "enqueue":
         return _ordered((*state, action.argument))
     if action.result is None:
         return None if state else state
     return (
-        tuple(each for each in state if each != action.result) if action.result in state else None
+        tuple(element for element in state if element != action.result)
+        if action.result in state
+        else None
     )
 
 
@@ -131,27 +134,27 @@ def _lock(state: State, action: Action) -> State | None:
 def _transact(state: State, action: Action) -> State | None:
     """Read and write several registers at once: ``[[f, register, value]]``.
 
-    With append a register is a list. Judged by real time too: strictly serializable. A state is
-    the pairs of register and value in order.
+    With append, a register is a list. The search also enforces real-time order, so this checks
+    strict serializability. The state is the sorted (register, value) pairs.
     """
-    held = dict(state)
+    stored = dict(state)
     for name, register, value in action.argument:
         if name in ("w", "write"):
-            held[register] = value
+            stored[register] = value
         elif name == "append":
-            held[register] = (*(held.get(register) or ()), value)
-        elif value is not UNREAD and _or_none(held.get(register)) != _or_none(value):
+            stored[register] = (*(stored.get(register) or ()), value)
+        elif value is not UNREAD and _or_none(stored.get(register)) != _or_none(value):
             return None
-    return _pairs(held)
+    return _pairs(stored)
 
 
 def _or_none(value: Any) -> Any:
-    """Return the same for a list that is empty and one that was never begun."""
+    """Normalise an empty list to None, so that it equals a list that was never written."""
     return None if value == () else value
 
 
 def _pairs(held: Any) -> State:
-    return tuple(sorted(dict(held).items(), key=lambda each: str(each[0])))
+    return tuple(sorted(dict(held).items(), key=lambda pair: str(pair[0])))
 
 
 def _writes(action: Action) -> bool:
@@ -160,7 +163,7 @@ def _writes(action: Action) -> bool:
 
 @dataclass(frozen=True, slots=True)
 class Kind:
-    """A model as the command line knows it."""
+    """A model that can be selected on the command line: its operations and its factory."""
 
     operations: tuple[str, ...]
     make: Callable[[Any], Register | Accumulator]  # from the initial value, None if none was given
@@ -194,10 +197,10 @@ INITIAL = -1  # the state of a key that was never written
 
 @dataclass(frozen=True, slots=True)
 class Versions:
-    """The register of one key of our own histories, whose states are its writes.
+    """The register model for one key of this framework's histories; a state identifies a write.
 
-    Every write has an id of its own, so a read says which write it saw, while compare-and-set asks
-    for a value, which several writes may have set. A state is the number of a write, or INITIAL.
+    Write ids are unique, so a read identifies the write that it saw, while a compare-and-set
+    expects a value that several writes may have set. A state is a write's number, or INITIAL.
 
     Actions: ``write`` (argument: the number), ``read`` (result: the number), ``cas`` (argument:
     the expected value and the number), ``refused`` (argument: the expected value and nothing).
@@ -225,7 +228,7 @@ class Versions:
         return action.name in ("write", "cas")
 
     def needs(self, action: Action) -> Hashable | None:
-        """See Model: a number where a write is asked for, a tuple where a value is."""
+        """See ``Model.needs``: a number if a write is required, a tuple if a value is."""
         if action.name == "read":
             number: int = action.result
             return number
@@ -247,23 +250,23 @@ def steps_of(view: View, ordered: Sequence[Operation]) -> tuple[list[Step], Vers
 
     A write with an unknown outcome that was read has taken effect by the end of its first read.
     """
-    writes = [each for each in ordered if each.kind.is_write]
-    numbers = {None: INITIAL, **{each.write_id: number for number, each in enumerate(writes)}}
+    writes = [op for op in ordered if op.kind.is_write]
+    numbers = {None: INITIAL, **{write.write_id: number for number, write in enumerate(writes)}}
     steps = []
-    for each in ordered:
-        end_ns = each.complete_ns
-        if each.outcome is Outcome.UNKNOWN:
-            end_ns = view.first_seen_ns.get(each.write_id or "")
-        if each.kind is OperationKind.GET:
-            action = Action("read", result=numbers[version_read(each)])
-        elif refused(each):
-            action = Action("refused", (each.expected, None))
-        elif each.kind is OperationKind.COMPARE_AND_SET:
-            action = Action("cas", (each.expected, numbers[each.write_id]))
+    for op in ordered:
+        end_ns = op.complete_ns
+        if op.outcome is Outcome.UNKNOWN:
+            end_ns = view.first_seen_ns.get(op.write_id or "")
+        if op.kind is OperationKind.GET:
+            action = Action("read", result=numbers[version_read(op)])
+        elif refused(op):
+            action = Action("refused", (op.expected, None))
+        elif op.kind is OperationKind.COMPARE_AND_SET:
+            action = Action("cas", (op.expected, numbers[op.write_id]))
         else:
-            action = Action("write", numbers[each.write_id])
-        steps.append(Step(each.invoke_ns, end_ns, action))
-    return steps, Versions([each.value for each in writes])
+            action = Action("write", numbers[op.write_id])
+        steps.append(Step(op.invoke_ns, end_ns, action))
+    return steps, Versions([write.value for write in writes])
 
 
 IMPOSSIBLE_TOLD_MAX = 5  # for one key
@@ -271,21 +274,21 @@ IMPOSSIBLE_TOLD_MAX = 5  # for one key
 
 @dataclass(slots=True)
 class Registers:
-    """The operations left to judge, without the impossible reads."""
+    """The operations to check by key, and the reads that are impossible for any register."""
 
     operations: dict[str, list[Operation]] = field(default_factory=dict)  # by key, in order of time
     # By key, the first few impossible reads, each with the version that proves it; None: it
     # returned several values.
     impossible: dict[str, list[tuple[Operation, SeenVersion | None]]] = field(default_factory=dict)
     impossible_count: int = 0
-    unclear_reads: int = 0  # only tombstones, several: unclear which was read
+    unclear_reads: int = 0  # reads of several tombstones only: the version read is ambiguous
 
     def refuse(self, read: Operation, version: SeenVersion | None) -> None:
-        """Note a read that is impossible by itself."""
+        """Record a read that is impossible regardless of the order of operations."""
         self.impossible_count += 1
-        told = self.impossible.setdefault(read.key, [])
-        if len(told) < IMPOSSIBLE_TOLD_MAX:
-            told.append((read, version))
+        examples = self.impossible.setdefault(read.key, [])
+        if len(examples) < IMPOSSIBLE_TOLD_MAX:
+            examples.append((read, version))
 
 
 def registers(view: View, *, skip: frozenset[int] = frozenset()) -> Registers:
@@ -294,31 +297,29 @@ def registers(view: View, *, skip: frozenset[int] = frozenset()) -> Registers:
     Failed operations, unknown writes without a trace, impossible reads, and those in ``skip`` are
     left out.
     """
-    found = Registers()
+    result = Registers()
     for key, operations in view.by_key.items():
         compared = _compared(operations)
         kept = [
-            each
-            for each in operations
+            op
+            for op in operations
             if (
-                _may_have_happened(view, each, compared)
-                if each.kind.is_write
-                else each.outcome is Outcome.OK
-                and each.index not in skip
-                and _fits(view, found, each)
+                _may_have_happened(view, op, compared)
+                if op.kind.is_write
+                else op.outcome is Outcome.OK and op.index not in skip and _fits(view, result, op)
             )
         ]
         if kept:
-            found.operations[key] = kept
-    return found
+            result.operations[key] = kept
+    return result
 
 
 def _compared(operations: Sequence[Operation]) -> frozenset[str | None] | None:
     """Return the values that a compare-and-set of the key may have found; None: any value."""
-    swaps = [each for each in operations if each.kind is OperationKind.COMPARE_AND_SET]
-    if any(refused(each) for each in swaps):
+    swaps = [op for op in operations if op.kind is OperationKind.COMPARE_AND_SET]
+    if any(refused(swap) for swap in swaps):
         return None  # any other value explains a refusal
-    return frozenset(each.expected for each in swaps if each.outcome is not Outcome.FAIL)
+    return frozenset(swap.expected for swap in swaps if swap.outcome is not Outcome.FAIL)
 
 
 def _may_have_happened(
@@ -340,7 +341,7 @@ def _may_have_happened(
 def refused(write: Operation) -> bool:
     """Return whether this is a compare-and-set that was refused at its first attempt.
 
-    After several attempts an earlier one may have succeeded without an answer. A transaction may
+    After several attempts an earlier one may have succeeded without a response. A transaction may
     have been refused for another key.
     """
     return (
@@ -354,7 +355,7 @@ def refused(write: Operation) -> bool:
 
 
 def _fits(view: View, found: Registers, read: Operation) -> bool:
-    """Return whether ``read`` can be judged as a read of one version; if not, note why."""
+    """Return whether ``read`` can be checked as a read of one version; if not, record why."""
     for version in read.seen:
         write = view.writes.get(version.write_id)
         known = write is not None and write.key == read.key and write.outcome is not Outcome.FAIL
@@ -384,7 +385,7 @@ def version_read(read: Operation) -> str | None:
 
 
 def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witness:
-    """Return a witness that no register can have returned this."""
+    """Return the witness for a read that no register could have returned."""
     at = f"{words.served(read)} at {words.end(view, read)}"
     if version is None:
         text = (
@@ -394,21 +395,21 @@ def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witn
         )
         return words.witness(text, [*view.sources(read.live), read], read)
     write = view.writes.get(version.write_id)
-    what, shown = f"{version.write_id} ({words.quoted(version.value)})", [read]
+    subject, shown = f"{version.write_id} ({words.quoted(version.value)})", [read]
     if write is None:
-        why = "no client ever wrote that"
+        reason = "no client ever wrote that"
     else:
         shown.append(write)
         if write.key != read.key:
-            why = f"{version.write_id} was written to {write.key}"
+            reason = f"{version.write_id} was written to {write.key}"
         elif write.outcome is Outcome.FAIL:
-            what = words.write(view, version.write_id)
-            why = (
+            subject = words.write(view, version.write_id)
+            reason = (
                 f"that write had failed at {words.end(view, write)} with "
                 f"{write.error or 'an error'}, which rules out that it ever takes effect"
             )
         else:
-            what = f"{words.quoted(version.value)} as {version.write_id}"
-            why = f"{write.client} had written {words.quoted(write.value)} under that id"
-    text = f"{read.client} read {what} of {read.key}{at}, although {why}."
+            subject = f"{words.quoted(version.value)} as {version.write_id}"
+            reason = f"{write.client} had written {words.quoted(write.value)} under that id"
+    text = f"{read.client} read {subject} of {read.key}{at}, although {reason}."
     return words.witness(text, shown, read)

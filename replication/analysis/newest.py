@@ -1,7 +1,8 @@
-"""The newest writes of each key, from which most reads are judged at once.
+"""The newest writes of each key: a fast path for checking session guarantees.
 
-What a session may ask of a read is part of what had taken effect before. A read that lacks none of
-the newest writes therefore keeps every promise, and need not be held against each client.
+The writes that a session requires a read to reflect are a subset of those that took effect before
+the read. A read that lacks none of the newest writes therefore satisfies every session guarantee,
+and need not be checked against each client's session.
 """
 
 from bisect import bisect_right
@@ -17,7 +18,7 @@ Covers: TypeAlias = Callable[[T, T], bool]
 
 
 class Frontier(Generic[T]):
-    """What of the writes until any position matters: whoever lacks others lacks one of these."""
+    """The maximal writes up to each position: a read that lacks any write lacks one of these."""
 
     def __init__(self, covers: Covers[T]) -> None:
         self._covers = covers
@@ -27,9 +28,9 @@ class Frontier(Generic[T]):
     def add(self, write: T, position: int) -> None:
         """Add a write; positions ascend."""
         before = self._writes[-1]
-        if not any(self._covers(each, write) for each in before):
+        if not any(self._covers(other, write) for other in before):
             self._positions.append(position)
-            kept = [each for each in before if not self._covers(write, each)]
+            kept = [other for other in before if not self._covers(write, other)]
             self._writes.append([*kept, write])
 
     def until(self, position: int) -> list[T]:
@@ -37,22 +38,22 @@ class Frontier(Generic[T]):
 
 
 class Newest:
-    """The newest writes of each key at any time, whoever made them."""
+    """The newest writes of each key at any time, across all clients."""
 
     def __init__(self, view: View, covers: Covers[Operation]) -> None:
         def replaces(one: Operation, other: Operation) -> bool:
-            # A refused delete that was read all the same excuses no read of nothing.
+            # A failed delete does not justify an empty read, even if another read observed it.
             accepted = one.outcome is not Outcome.FAIL
             return accepted and one.invoke_ns >= other.invoke_ns and covers(one, other)
 
         self._view = view
         self._of: dict[str, Frontier[Operation]] = {}
-        times = {each: view.effective_end_ns(each) for each in view.writes}
+        times = {write_id: view.effective_end_ns(write_id) for write_id in view.writes}
         effective = [(at_ns, write_id) for write_id, at_ns in times.items() if at_ns is not None]
         for at_ns, write_id in sorted(effective):
             write = view.writes[write_id]
             self._of.setdefault(write.key, Frontier(replaces)).add(write, at_ns)
-        # If a read returned a write that had not begun, times do not say what a session knew.
+        # If a read returned a write that had not begun, times do not bound a session's knowledge.
         self._in_order = all(
             view.writes[write_id].invoke_ns <= at_ns
             for write_id, at_ns in view.first_seen_ns.items()
@@ -60,8 +61,8 @@ class Newest:
         )
 
     def before(self, read: Operation) -> list[Operation]:
-        """Return those of the key when ``read`` began, or a write that it returned."""
+        """Return the key's newest writes as of the latest start of ``read`` or a write it saw."""
         if read.key not in self._of:
             return []
-        began = [each.invoke_ns for each in (read, *self._view.sources(read.seen))]
-        return self._of[read.key].until(max(began) if self._in_order else NEVER)
+        starts_ns = [op.invoke_ns for op in (read, *self._view.sources(read.seen))]
+        return self._of[read.key].until(max(starts_ns) if self._in_order else NEVER)

@@ -6,7 +6,7 @@ An interval between two served requests is an outage if all of the following hol
 1. It is at least as long as the *resolution* of the workload: four mean inter-arrival times, the
    normal latency of the slowest region, and 50 ms, whichever is longest.
 2. A request that was due in it failed, or exceeded the normal latency of its region.
-3. It is not a chance run of failures in a partially available cluster. A leader election in the
+3. It is not a random run of failures in a partially available cluster. A leader election in the
    interval rules that out, and so does a closed loop whose clients were all blocked. Otherwise so
    many unserved requests in a row must have a probability below 10^-5, given how many of the
    neighbouring requests failed or were similarly slow.
@@ -78,7 +78,7 @@ def resolution_ns(view: View, selected: Mask, start_ns: int, end_ns: int) -> int
 
 
 def outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list[Outage]:
-    """Return the outages of the ``selected`` requests between two moments, in order of time."""
+    """Return the outages of the ``selected`` requests in an interval, in order of time."""
     if not selected.any():
         return []
     shortest_ns = resolution_ns(view, selected, start_ns, end_ns)
@@ -88,8 +88,8 @@ def outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list[Outa
     edges = np.concatenate(([start_ns], requests.complete[requests.served], [end_ns]))
     edges = np.sort(np.clip(edges, start_ns, end_ns))
     long_gaps = np.flatnonzero(np.diff(edges) >= shortest_ns)
-    found = (requests.outage(int(edges[gap]), int(edges[gap + 1])) for gap in long_gaps)
-    return [outage for outage in found if outage and outage.duration_ns >= shortest_ns]
+    candidates = (requests.outage(int(edges[gap]), int(edges[gap + 1])) for gap in long_gaps)
+    return [outage for outage in candidates if outage and outage.duration_ns >= shortest_ns]
 
 
 def served(view: View) -> Mask:

@@ -1,4 +1,4 @@
-"""The data of the page's large pictures: a failover, and one conflicting key."""
+"""Data for the large diagrams of the HTML report: a failover, and one conflicting key."""
 
 from collections.abc import Iterable, Iterator, Sequence
 
@@ -13,18 +13,18 @@ from replication.analysis.records.service import FailoverStep
 from replication.analysis.view import View
 from replication.history import NodeEvent, Operation, Outcome, Phase
 
-OPERATIONS_MAX = 800  # of a failover
+OPERATIONS_MAX = 800  # per failover diagram
 MARKS_MAX = 300
-BEFORE_SHARE = 0.15  # of the time after the fault
-AFTER_SHARE = 1.5  # enough for a common axis
+BEFORE_SHARE = 0.15  # margin before the fault, as a fraction of the recovery time
+AFTER_SHARE = 1.5  # margin after the recovery, likewise; enough for a shared time axis
 SPAN_NS_MIN = 200_000_000
 SPAN_NS_MAX = 5_000_000_000
-KEY_OPERATIONS_MAX = 22  # of one key: more would be unreadable
-KEY_BEFORE_MAX = 6  # of them before the conflict
+KEY_OPERATIONS_MAX = 22  # per key diagram: more would be unreadable
+KEY_BEFORE_MAX = 6  # how many of those may precede the conflict
 KEY_MARKS_MAX = 40
 # "Back to 95 %" may come much later, and single operations do not show it.
 _SHOWN_STEPS = ("detected", "elected", "clients redirected", "first acknowledged write")
-# The shape of each event; for some it depends on their fields.
+# Marker kind by event name; ``_kind`` handles events whose marker depends on their fields.
 _KINDS = {
     "log_truncated": "truncated",
     "peer_suspected": "suspects",
@@ -46,65 +46,69 @@ _KEY_KINDS = {
 def failover(
     view: View, at_ns: int, until_ns: int, steps: Iterable[FailoverStep]
 ) -> FailoverPicture | None:
-    """Return the picture of the fault at ``at_ns``; None if there was nothing to recover from.
+    """Return the diagram of the fault at ``at_ns``; None if there was nothing to recover from.
 
     It ends after the last step of the recovery, and before ``until_ns``, the next fault.
     """
-    seen = [step.at_ns for step in steps if step.name in _SHOWN_STEPS and step.at_ns is not None]
-    if not seen:
+    step_times_ns = [
+        step.at_ns for step in steps if step.name in _SHOWN_STEPS and step.at_ns is not None
+    ]
+    if not step_times_ns:
         return None
-    span_ns = min(max(max(seen) - at_ns, SPAN_NS_MIN), SPAN_NS_MAX)
+    span_ns = min(max(max(step_times_ns) - at_ns, SPAN_NS_MIN), SPAN_NS_MAX)
     start_ns = at_ns - round(span_ns * BEFORE_SHARE)
     end_ns = min(at_ns + round(span_ns * (1 + AFTER_SHARE)), until_ns)
     marks = list(_marks(view, start_ns, end_ns))
     operations = [
-        each
-        for each in view.columns.operations
-        if each.invoke_ns <= end_ns and (each.complete_ns is None or each.complete_ns >= start_ns)
+        op
+        for op in view.columns.operations
+        if op.invoke_ns <= end_ns and (op.complete_ns is None or op.complete_ns >= start_ns)
     ]
     left_out = [
-        f"the first {most:,} of {len(found):,} {name}"
-        for name, found, most in (
+        f"the first {limit:,} of {len(items):,} {name}"
+        for name, items, limit in (
             ("node events", marks, MARKS_MAX),
             ("operations", operations, OPERATIONS_MAX),
         )
-        if len(found) > most
+        if len(items) > limit
     ]
     return FailoverPicture(
         start_ns,
         end_ns,
         *_election(view, at_ns, end_ns),
         marks[:MARKS_MAX],
-        [_operation(view, each) for each in operations[:OPERATIONS_MAX]],
+        [_operation(view, op) for op in operations[:OPERATIONS_MAX]],
         " and ".join(left_out),
     )
 
 
 def _election(view: View, at_ns: int, end_ns: int) -> tuple[int | None, int | None]:
     """Return the time from the first candidate until the last node follows the new leader."""
-    stood = [each.time_ns for each in view.told("election_started")]
-    changed = [each for each in view.told("role_changed") if at_ns < each.time_ns < end_ns]
-    led = [each.time_ns for each in changed if each.fields.get("role") == "leader"]
-    first_ns = min((each for each in stood if at_ns < each < end_ns), default=end_ns)
-    if not led or led[-1] <= first_ns:
+    candidacies_ns = [event.time_ns for event in view.told("election_started")]
+    changed = [event for event in view.told("role_changed") if at_ns < event.time_ns < end_ns]
+    elected_ns = [event.time_ns for event in changed if event.fields.get("role") == "leader"]
+    first_ns = min(
+        (time_ns for time_ns in candidacies_ns if at_ns < time_ns < end_ns), default=end_ns
+    )
+    if not elected_ns or elected_ns[-1] <= first_ns:
         return None, None
-    # Followers hear of it within the same time again; more would make the messages too small.
-    until_ns = led[0] + (led[0] - first_ns)
-    last = [each.time_ns for each in changed if each.time_ns <= until_ns]
-    return first_ns, max(last, default=led[0])
+    # Give followers as long as the election took; a wider span would draw the messages too small.
+    until_ns = elected_ns[0] + (elected_ns[0] - first_ns)
+    last = [event.time_ns for event in changed if event.time_ns <= until_ns]
+    return first_ns, max(last, default=elected_ns[0])
 
 
 def _marks(view: View, start_ns: int, end_ns: int) -> Iterator[NodeMark]:
-    asked: dict[tuple[str, int, bool], int] = {}  # candidate, term, pre-vote -> when
+    requested_ns: dict[tuple[str, int, bool], int] = {}  # candidate, term, pre-vote -> when
     for event in view.events:
         if event.name == "election_started":
-            asked[event.node, *_ballot(event)] = event.time_ns
+            requested_ns[event.node, *_ballot(event)] = event.time_ns
         kind = _kind(event) if start_ns <= event.time_ns <= end_ns else None
         if kind is not None:
             mark = NodeMark(event.time_ns, event.node, kind, words.event(event))
             if event.name == "vote_cast":
                 mark.sender = str(event.fields.get("candidate"))
-                mark.sent_ns = asked.get((mark.sender, *_ballot(event)))
+                mark.sent_ns = requested_ns.get((mark.sender, *_ballot(event)))
             yield mark
 
 
@@ -113,7 +117,7 @@ def _ballot(event: NodeEvent) -> tuple[int, bool]:
 
 
 def _kind(event: NodeEvent) -> str | None:
-    """Return the shape of an event; None if the role strip shows it already."""
+    """Return the marker kind of an event; None if it needs no marker, as for most role changes."""
     if event.name == "election_started":
         return "pre-vote" if event.fields.get("pre_vote") else "stood"
     if event.name == "vote_cast":
@@ -130,8 +134,8 @@ def _operation(view: View, operation: Operation) -> OperationMark:
     tries = f", {operation.attempts} attempts" if operation.attempts > 1 else ""
     tries += f", {words.plural(operation.redirects, 'redirect')}" if operation.redirects else ""
     error = f" ({operation.error})" if operation.error else ""
-    took = words.duration_ns(end_ns - operation.invoke_ns)
-    seen = [each.write_id for each in operation.seen]
+    duration = words.duration_ns(end_ns - operation.invoke_ns)
+    seen = [version.write_id for version in operation.seen]
     written = [operation.write_id or ""] if operation.kind.is_write else []
     return OperationMark(
         client=operation.client,
@@ -145,7 +149,7 @@ def _operation(view: View, operation: Operation) -> OperationMark:
         redirects=operation.redirects,
         words=(
             f"{operation.client}: {operation.kind.value} {operation.key}"
-            f"{words.served(operation)}: {operation.outcome.value}{error} after {took}{tries}"
+            f"{words.served(operation)}: {operation.outcome.value}{error} after {duration}{tries}"
         ),
         replicas=list(operation.replicas),
         versions=seen + written,
@@ -154,20 +158,20 @@ def _operation(view: View, operation: Operation) -> OperationMark:
 
 
 def space_time(view: View, key: str, at_ns: int, why: str) -> SpaceTime | None:
-    """Return the picture of one key around the moment when it went wrong."""
+    """Return the space-time diagram of one key around the anomaly at ``at_ns``."""
     operations = [
-        each
-        for each in view.by_key[key]
-        if each.phase is not Phase.FINAL and each.outcome is not Outcome.FAIL
+        op
+        for op in view.by_key[key]
+        if op.phase is not Phase.FINAL and op.outcome is not Outcome.FAIL
     ]
-    before = [each for each in operations if (each.complete_ns or 0) < at_ns][-KEY_BEFORE_MAX:]
-    rest = [each for each in operations if (each.complete_ns or at_ns) >= at_ns]
+    before = [op for op in operations if (op.complete_ns or 0) < at_ns][-KEY_BEFORE_MAX:]
+    rest = [op for op in operations if (op.complete_ns or at_ns) >= at_ns]
     shown = [*before, *rest[: KEY_OPERATIONS_MAX - len(before)]]
-    shown = [each for each in shown if abs(each.invoke_ns - at_ns) <= SPAN_NS_MAX]
+    shown = [op for op in shown if abs(op.invoke_ns - at_ns) <= SPAN_NS_MAX]
     if not shown:
         return None
-    start_ns = min(each.invoke_ns for each in shown)
-    end_ns = max(at_ns, *(each.complete_ns or each.invoke_ns for each in shown))
+    start_ns = min(op.invoke_ns for op in shown)
+    end_ns = max(at_ns, *(op.complete_ns or op.invoke_ns for op in shown))
     end_ns += max((end_ns - start_ns) // 40, 100_000)
     marks = [
         NodeMark(
@@ -187,18 +191,18 @@ def space_time(view: View, key: str, at_ns: int, why: str) -> SpaceTime | None:
     if len(marks) > KEY_MARKS_MAX:
         left_out.append(words.plural(len(marks) - KEY_MARKS_MAX, "node event"))
         marks = marks[:KEY_MARKS_MAX]
-    drawn = [_operation(view, each) for each in shown]
-    named = [*(each.versions for each in drawn), *(each.versions for each in marks)]
-    names = {write_id: _name(view, write_id) for each in named for write_id in each}
+    drawn = [_operation(view, op) for op in shown]
+    named = [*(mark.versions for mark in drawn), *(mark.versions for mark in marks)]
+    names = {write_id: _name(view, write_id) for write_ids in named for write_id in write_ids}
     return SpaceTime(key, end_ns, why, names, marks, drawn, " and ".join(left_out))
 
 
 def _versions(event: NodeEvent) -> list[str]:
-    told: list[dict[str, str]] = []
+    versions: list[dict[str, str]] = []
     for name in ("versions", "dropped", "version"):
-        said = event.fields.get(name) or ()
-        told += said if isinstance(said, Sequence) else [said]
-    return [each["write_id"] for each in told] + list(event.fields.get("write_ids", ()))
+        value = event.fields.get(name) or ()
+        versions += value if isinstance(value, Sequence) else [value]
+    return [version["write_id"] for version in versions] + list(event.fields.get("write_ids", ()))
 
 
 def _name(view: View, write_id: str) -> str:

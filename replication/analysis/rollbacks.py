@@ -7,8 +7,8 @@ A *tenure* is a period in which one node acknowledges writes with no restart, ro
 change. The one assumption is that a leader applies and replicates its writes in log order, so a
 failover or crash removes a suffix of a tenure. It follows that:
 
-1. If a write survived, so did the leader's state before it. What the leader returned to reads
-   earlier in that tenure has survived too.
+1. If a write survived, so did the leader's state before it. The versions that the leader
+   returned to reads earlier in that tenure have survived too.
 2. If such a read lacks a write that was acknowledged earlier in another tenure, that write is lost.
 3. If a write is lost, so is every write that began after it in the same tenure.
 
@@ -56,7 +56,7 @@ def rolled_back(view: View, lost: Collection[str | None]) -> list[Operation]:
     if len(tenures) < 2:
         return []
     survivors, reads = _surviving_history(view, tenures)
-    found: list[Operation] = []
+    inferred: list[Operation] = []
     for tenure in tenures:
         own_reads = {read.index for read in tenure.reads}
         survived_until_ns = tenure.survived_until_ns(survivors)
@@ -70,9 +70,9 @@ def rolled_back(view: View, lost: Collection[str | None]) -> list[Operation]:
                 )
                 if write.invoke_ns <= first_loss_ns and not _is_missed(view, write, witnesses):
                     continue
-                found.append(write)
+                inferred.append(write)
             first_loss_ns = min(first_loss_ns, end_ns(write))
-    return found
+    return inferred
 
 
 def _tenures(view: View) -> list[_Tenure]:

@@ -5,17 +5,17 @@ never tries the same pair of (placed operations, state) twice. The caller splits
 objects first: it is linearizable if and only if its part on every object is (locality, Herlihy and
 Wing 1990, §3.1; P-compositionality, Horn and Kroening 2015).
 
-Five rules skip orders that cannot matter:
+Five rules prune orders that cannot matter:
 
-- an operation that changes nothing and fits now (a read, a refusal) is placed now: any order with
-  it later is legal with it here too;
+- an operation that changes nothing and is legal now (a read, a failed compare-and-set) is placed
+  now: any legal order that places it later stays legal if it is moved here;
 - a value that is still needed and can never be set again must not be replaced;
-- of several operations that do the same, the first to end is placed first;
+- of several operations with the same action, the first to complete is placed first;
 - an operation that may never have happened is tried after those that have;
-- and, if writes replace the whole state, only if another operation waits for its value.
+- if writes replace the whole state, it is tried only if another operation needs its value.
 
 The problem is still NP-complete, so steps and memory are bounded, and beyond them the answer is
-UNKNOWN. Time plays no role: a history gets the same answer on any machine.
+UNKNOWN. There is no wall-clock limit, so a history gets the same answer on any machine.
 """
 
 from collections import Counter
@@ -28,15 +28,15 @@ from typing import Any, Protocol, TypeVar
 from replication.analysis.findings import Verdict
 from replication.wording.phrases import listed
 
-STEPS_MAX = 1_500_000  # of one history: a few seconds
-_STORY_STEPS_MAX = 200_000  # to find out where a history went wrong
+STEPS_MAX = 1_500_000  # per history: a few seconds
+_STORY_STEPS_MAX = 200_000  # for locating the first violation
 _UNDER_WAY_MAX = 4
-MEMORY_BYTES_MAX = 128 * 1024 * 1024  # of one object
-_ENTRY_BYTES = 200  # a tuple of three in a set, without the bits
-_STATE_BYTES = 64  # of each distinct state, without its own size
+MEMORY_BYTES_MAX = 128 * 1024 * 1024  # per object
+_ENTRY_BYTES = 200  # a 3-tuple in a set, excluding its bitmask
+_STATE_BYTES = 64  # overhead per distinct state, excluding its elements
 _CHOICES_PER_COST = 8
 _OPERATIONS_PER_COST = 10_000  # a step handles a number with one bit per operation
-_SHARE_MIN = 10_000  # steps of each object at first
+_SHARE_MIN = 10_000  # initial step budget per object
 _SHARE_GROWTH = 8  # all failed attempts together cost a seventh of the last
 
 K = TypeVar("K", bound=Hashable)
@@ -45,7 +45,7 @@ T = TypeVar("T")
 
 @dataclass(frozen=True, slots=True)
 class Action:
-    """What an operation does to an object, or requires of it; its model knows the names."""
+    """The effect or precondition of an operation; the model defines the valid names."""
 
     name: str
     argument: Any = None
@@ -64,7 +64,7 @@ class Model(Protocol):
 
     @property
     def initial(self) -> Hashable:
-        """The state before anything happened."""
+        """The initial state."""
 
     def apply(self, state: Any, action: Action) -> Hashable | None:
         """Return the state after ``action``, None if it is impossible in ``state``."""
@@ -73,21 +73,21 @@ class Model(Protocol):
         """Return whether ``action`` can change any state."""
 
     def needs(self, action: Action) -> Hashable | None:
-        """Return what must have been set last for ``action`` to be possible; None: unknown.
+        """Return the value that ``action`` requires the last write to have set; None: unknown.
 
-        Only if every change replaces the whole state (a register).
+        Only models in which every change replaces the whole state (registers) return a value.
         """
 
     def gives(self, action: Action | None) -> tuple[Hashable, ...]:
-        """Return the needs that are met after ``action``, or initially; empty: see ``needs``."""
+        """Return the needs that ``action`` (None: the initial state) satisfies; see ``needs``."""
 
 
 @dataclass(slots=True)
 class Budget:
-    """What the search may still use, shared by the objects of a history."""
+    """The remaining search budget, shared by the objects of a history."""
 
     steps: int = STEPS_MAX
-    memory_bytes: int = MEMORY_BYTES_MAX  # of each
+    memory_bytes: int = MEMORY_BYTES_MAX  # per object
 
 
 @dataclass(slots=True)
@@ -98,10 +98,10 @@ class Order:
 
 @dataclass(slots=True)
 class _Place:
-    """A place in the order: the step there, and those that may follow."""
+    """A node of the search tree: the step placed last, and the candidates for the next one."""
 
     step: int
-    state: Any  # after it
+    state: Any  # the state after the step
     given: tuple[Hashable, ...]  # the needs that are met in the state
     choices: list[int]  # steps that may follow, most promising last
     before: "_Place | None"
@@ -111,7 +111,7 @@ class _Place:
 def search(steps: Sequence[Step], model: Model, budget: Budget) -> Order:
     """Return whether a legal order respects real time, and the longest one found.
 
-    ``steps`` are numbered in order of invocation. Uses up ``budget``.
+    ``steps`` are numbered in order of invocation. The search consumes ``budget``.
     """
     return _Search(steps, model, budget).run()
 
@@ -121,34 +121,39 @@ def search_each(
 ) -> dict[K, Order]:
     """Search every object. ``task`` returns the steps and the model of one.
 
-    All get the same few steps first, then the undecided ones get more. So the result for an object
-    depends neither on its position nor on a hard one before it. Once one is VIOLATED, harder ones
-    stay UNKNOWN, since the history is not linearizable anyway.
+    All objects get the same small budget first, then the undecided ones get more. So the result for
+    an object depends neither on its position nor on a hard object before it. Once one is VIOLATED,
+    harder ones stay UNKNOWN, since the history is not linearizable anyway.
     """
-    found = {each: Order(Verdict.UNKNOWN) for each in objects}
-    waiting = list(found)
-    share = 0
-    while waiting and not any(each.verdict is Verdict.VIOLATED for each in found.values()):
-        most = budget.steps // len(waiting)
-        if most <= share:
+    orders = {key: Order(Verdict.UNKNOWN) for key in objects}
+    waiting = list(orders)
+    allowance = 0
+    while waiting and not any(order.verdict is Verdict.VIOLATED for order in orders.values()):
+        allowance_max = budget.steps // len(waiting)
+        if allowance_max <= allowance:
             break
-        share = most if len(waiting) == 1 else min(most, max(_SHARE_MIN, share * _SHARE_GROWTH))
-        left = []
-        for each in waiting:
-            mine = Budget(share, budget.memory_bytes)
-            found[each] = search(*task(each), mine)
-            budget.steps -= share - mine.steps
-            if found[each].verdict is Verdict.UNKNOWN and mine.steps <= 0:
-                left.append(each)  # else it hit the limit of memory, and more steps do not help
-        waiting = left
-    return found
+        allowance = (
+            allowance_max
+            if len(waiting) == 1
+            else min(allowance_max, max(_SHARE_MIN, allowance * _SHARE_GROWTH))
+        )
+        undecided = []
+        for key in waiting:
+            object_budget = Budget(allowance, budget.memory_bytes)
+            orders[key] = search(*task(key), object_budget)
+            budget.steps -= allowance - object_budget.steps
+            if orders[key].verdict is Verdict.UNKNOWN and object_budget.steps <= 0:
+                undecided.append(key)  # else it hit the memory limit: more steps won't help
+        waiting = undecided
+    return orders
 
 
 class _Search:
-    """The invocation of a step is the moment ``2 * index``, its completion the one after.
+    """Depth-first search over one object's steps.
 
-    Those of steps that are not placed yet are linked in order of time: ``_after`` and ``_before``
-    have the next and the last one of each, and -1 is both ends.
+    Event ``2 * index`` is the invocation of a step, and ``2 * index + 1`` its completion. The
+    events of unplaced steps form a doubly linked list in time order: ``_after`` and ``_before``
+    hold the next and the previous event, and -1 is the sentinel at both ends.
     """
 
     def __init__(self, steps: Sequence[Step], model: Model, budget: Budget) -> None:
@@ -171,7 +176,7 @@ class _Search:
         )
         self._after = [-1] * (2 * len(steps) + 1)
         self._before = [*self._after]
-        for one, other in pairwise([-1, *(moment for _, _, moment in timed), -1]):
+        for one, other in pairwise([-1, *(event for _, _, event in timed), -1]):
             self._after[one], self._before[other] = other, one
         self._optional = [index for index, step in enumerate(steps) if step.complete_ns is None]
         self._required = len(steps) - len(self._optional)
@@ -225,8 +230,8 @@ class _Search:
         if self._steps[index].complete_ns is not None:
             self._required -= 1
             self._needed[self._needs[index]] -= 1
-            for moment in (2 * index, 2 * index + 1):
-                before, after = self._before[moment], self._after[moment]
+            for event in (2 * index, 2 * index + 1):
+                before, after = self._before[event], self._after[event]
                 self._after[before], self._before[after] = after, before
         for need in self._gives[index]:
             self._supply[need] -= 1
@@ -236,8 +241,8 @@ class _Search:
         if self._steps[index].complete_ns is not None:
             self._required += 1
             self._needed[self._needs[index]] += 1
-            for moment in (2 * index + 1, 2 * index):  # in reverse order
-                self._after[self._before[moment]] = self._before[self._after[moment]] = moment
+            for event in (2 * index + 1, 2 * index):  # in reverse order
+                self._after[self._before[event]] = self._before[self._after[event]] = event
         for need in self._gives[index]:
             self._supply[need] += 1
 
@@ -245,17 +250,17 @@ class _Search:
         """Return the next possible steps: none that began after an unplaced one had ended."""
         apply, actions, changes = self._model.apply, self._actions, self._changes
         waiting: list[int] = []
-        moment = self._after[-1]
-        while moment >= 0 and moment % 2 == 0:
-            index = moment // 2
+        event = self._after[-1]
+        while event >= 0 and event % 2 == 0:
+            index = event // 2
             if not changes[index] and apply(state, actions[index]) is not None:
                 return [index]
             waiting.append(index)
-            moment = self._after[moment]
+            event = self._after[event]
         self._budget.steps -= len(waiting) // _CHOICES_PER_COST
-        if moment < 0:
+        if event < 0:
             return []
-        # The present values that are still needed and can never be set again.
+        # The current values that are still needed and can never be set again.
         last = [need for need in given if self._needed[need] > 0 and self._supply[need] == 0]
         changing = [
             index
@@ -266,7 +271,7 @@ class _Search:
         ]
         if last:
             return self._first_of_alike(changing)
-        latest_ns = self._steps[moment // 2].complete_ns
+        latest_ns = self._steps[event // 2].complete_ns
         assert latest_ns is not None, "it is a completion"
         optional = [
             index
@@ -277,11 +282,11 @@ class _Search:
         ]
         if self._replaces:
             optional = self._helpful(state, waiting, optional)
-        possible = [each for each in optional if apply(state, actions[each]) is not None]
+        possible = [index for index in optional if apply(state, actions[index]) is not None]
         return self._first_of_alike(possible + changing)
 
     def _first_of_alike(self, choices: list[int]) -> list[int]:
-        """Leave out a choice if another one does the same and has to end sooner."""
+        """Among choices with the same action, keep only the one that completes first."""
         if not self._alike:
             return choices
         first: dict[int, int] = {}
@@ -298,53 +303,53 @@ class _Search:
         return inf if end_ns is None else end_ns
 
     def _keeps(self, index: int, last: list[Hashable]) -> bool:
-        """Return whether ``index`` is itself the step that needs the present value."""
+        """Return whether ``index`` is itself the step that needs the current value."""
         need = self._needs[index]
-        return all(need == each and self._needed[each] == 1 for each in last)
+        return all(need == value and self._needed[value] == 1 for value in last)
 
     def _helpful(self, state: Any, waiting: list[int], optional: list[int]) -> list[int]:
-        """Return those of ``optional`` that give others what they need."""
+        """Return the steps in ``optional`` that can enable another step."""
         apply = self._model.apply
         wanted = {self._needs[index] for index in (*waiting, *optional)}
         wanted.discard(None)
         refused = [
             index for index in waiting if not self._changes[index] and self._needs[index] is None
         ]
-        found = []
+        helpful = []
         for index in optional:
             helps = any(need in wanted for need in self._gives[index])
             if not helps and refused:
                 after = apply(state, self._actions[index])
                 helps = after is not None and any(
-                    apply(after, self._actions[each]) is not None for each in refused
+                    apply(after, self._actions[refusal]) is not None for refusal in refused
                 )
             if helps:
-                found.append(index)
-        return found
+                helpful.append(index)
+        return helpful
 
 
 def _alike(actions: Sequence[Action], changes: Sequence[bool]) -> dict[int, int]:
-    """Return a number for each change that others do as well, the same for all of them."""
+    """Map each state-changing step whose action occurs more than once to the id of its group."""
     groups: dict[Action, list[int]] = {}
     for index, action in enumerate(actions):
         if changes[index]:
             groups.setdefault(action, []).append(index)
-    return {each: group[0] for group in groups.values() if len(group) > 1 for each in group}
+    return {index: group[0] for group in groups.values() if len(group) > 1 for index in group}
 
 
 def _order(last: _Place | None) -> list[int]:
-    found: list[int] = []
+    indexes: list[int] = []
     while last is not None and last.before is not None:
-        found.append(last.step)
+        indexes.append(last.step)
         last = last.before
-    return found[::-1]
+    return indexes[::-1]
 
 
 def _fingerprint(bits: int, state: Hashable) -> tuple[int, int, Hashable]:
-    """Return the placed operations and the state, with the low run of ones as its length.
+    """Return the cache key for the placed steps and the state, with the low bits compressed.
 
-    Operations are numbered by invocation, so all but the concurrent ones are in that run: an entry
-    stays small in a long history.
+    Steps are numbered by invocation, so all but the concurrent ones are in the low run of one bits:
+    an entry stays small in a long history.
     """
     run = (~bits & (bits + 1)).bit_length() - 1
     return run, bits >> run, state
@@ -359,12 +364,13 @@ def no_order(
     short: Callable[[T], str],
     held: Callable[[Any], str],
 ) -> tuple[str, list[T], int]:
-    """Return where a search failed: the first completion that no order explains.
+    """Describe a failed search by the first completion that no order explains.
 
-    Returns the words, the operations with that one first, and its time. ``held`` words a state.
+    Returns the description, the operations involved (that one first), and the completion time.
+    ``held`` formats a state.
     """
     culprit, at_ns, order = first_inexplicable(steps, model)
-    under_way = [
+    concurrent = [
         ordered[index]
         for index, step in enumerate(steps)
         if index != culprit
@@ -377,16 +383,16 @@ def no_order(
         for index in order:
             state = model.apply(state, steps[index].action)
         text += f" Everything before has such an order; it ends with {held(state)}."
-    if under_way:
-        text += f" Under way meanwhile: {listed([short(each) for each in under_way])}."
-    return text, [ordered[culprit], *under_way], at_ns
+    if concurrent:
+        text += f" Under way meanwhile: {listed([short(op) for op in concurrent])}."
+    return text, [ordered[culprit], *concurrent], at_ns
 
 
 def first_inexplicable(steps: Sequence[Step], model: Model) -> tuple[int, int, list[int] | None]:
     """Return the first step to complete that no order explains, when, and an order of those before.
 
-    It is found by bisection, since every beginning of a linearizable history is linearizable. If a
-    limit is hit, the returned moment is later than the first one, but still one that no order
+    It is found by bisection, since every prefix of a linearizable history is linearizable. If a
+    limit is hit, the returned time is later than the first one, but still one that no order
     explains, and the order may be missing.
     """
     budget = Budget(_STORY_STEPS_MAX)
@@ -394,27 +400,31 @@ def first_inexplicable(steps: Sequence[Step], model: Model) -> tuple[int, int, l
     low, high = -1, len(ends) - 1  # ends[high] is known to be inexplicable
     while high - low > 1:
         middle = (low + high) // 2
-        upto = _until(steps, model, ends[middle])
-        if search([*upto.values()], model, budget).verdict is Verdict.VIOLATED:
+        prefix = _until(steps, model, ends[middle])
+        if search([*prefix.values()], model, budget).verdict is Verdict.VIOLATED:
             high = middle
         else:
             low = middle
     culprit = next(index for index, step in enumerate(steps) if step.complete_ns == ends[high])
     if low < 0:
         return culprit, ends[high], None
-    upto = _until(steps, model, ends[low])
-    found = search([*upto.values()], model, budget)
-    indexes = [*upto]
-    order = [indexes[each] for each in found.placed] if found.verdict is Verdict.VALID else None
+    prefix = _until(steps, model, ends[low])
+    result = search([*prefix.values()], model, budget)
+    indexes = [*prefix]
+    order = (
+        [indexes[position] for position in result.placed]
+        if result.verdict is Verdict.VALID
+        else None
+    )
     return culprit, ends[high], order
 
 
 def _until(steps: Sequence[Step], model: Model, at_ns: int) -> dict[int, Step]:
-    """Return by index the history up to a moment; what had not ended may never have happened."""
-    found = {}
+    """Return the history prefix up to ``at_ns`` by index; pending changes become optional."""
+    prefix = {}
     for index, step in enumerate(steps):
         if step.complete_ns is not None and step.complete_ns <= at_ns:
-            found[index] = step
+            prefix[index] = step
         elif step.invoke_ns <= at_ns and model.changes(step.action):
-            found[index] = replace(step, complete_ns=None)
-    return found
+            prefix[index] = replace(step, complete_ns=None)
+    return prefix

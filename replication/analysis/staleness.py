@@ -1,9 +1,9 @@
-"""How stale reads were: a measure for both sides, whatever they promise.
+"""Staleness of reads, measured for both sides regardless of their guarantees.
 
-With quorums it stands beside a prediction, by probabilistically bounded staleness (PBS): Bailis et
-al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB 2012). Its model has
-no read repair, hints, anti-entropy or failures. So measured reads may be fresher than predicted, or
-staler after a fault.
+For quorum stores it is compared with a prediction by probabilistically bounded staleness (PBS):
+Bailis et al., "Probabilistically Bounded Staleness for Practical Partial Quorums" (VLDB 2012). That
+model has no read repair, hints, anti-entropy or failures. So measured reads may be fresher than
+predicted, or staler after a fault.
 """
 
 from bisect import bisect_left, bisect_right
@@ -28,18 +28,18 @@ WORST_MAX = 10
 
 
 def staleness(view: View) -> Staleness:
-    """Return how many reads missed a newer version, and how long that had been acknowledged."""
-    found = Staleness(judged=sum(1 for each in view.operations if _judged(each)))
-    late = view.once(stale_reads)
-    found.stale = len(late)
-    if found.judged:
-        found.share = found.stale / found.judged
-    if late:
-        ages = sorted(age_ns for _, age_ns in late)
-        found.p50_age_ms = nearest_rank(ages, 0.5) / 1e6
-        found.p99_age_ms = nearest_rank(ages, 0.99) / 1e6
-        found.max_age_ms = ages[-1] / 1e6
-        found.worst = [
+    """Return the number of stale reads and their age: the time since the missed write's ack."""
+    result = Staleness(judged=sum(1 for op in view.operations if _judged(op)))
+    stale = view.once(stale_reads)
+    result.stale = len(stale)
+    if result.judged:
+        result.share = result.stale / result.judged
+    if stale:
+        ages = sorted(age_ns for _, age_ns in stale)
+        result.p50_age_ms = nearest_rank(ages, 0.5) / 1e6
+        result.p99_age_ms = nearest_rank(ages, 0.99) / 1e6
+        result.max_age_ms = ages[-1] / 1e6
+        result.worst = [
             StaleRead(
                 read.index,
                 read.client,
@@ -49,9 +49,9 @@ def staleness(view: View) -> Staleness:
                 age_ns,
                 [version.write_id for version in read.seen],
             )
-            for read, age_ns in late[:WORST_MAX]
+            for read, age_ns in stale[:WORST_MAX]
         ]
-    return found
+    return result
 
 
 def _judged(operation: Operation) -> bool:
@@ -69,12 +69,12 @@ def stale_reads(view: View) -> list[tuple[Operation, int]]:
     taken effect. A read is stale if such a write was acknowledged before the read began. Concurrent
     writes make no read stale.
     """
-    found = [
+    stale = [
         (read, read.invoke_ns - end_ns(newer[0]))
         for read in view.operations
         if _judged(read) and (newer := missed_writes(view, read))
     ]
-    return sorted(found, key=lambda each: (-each[1], each[0].index))
+    return sorted(stale, key=lambda entry: (-entry[1], entry[0].index))
 
 
 def missed_writes(view: View, read: Operation) -> list[Operation]:
@@ -83,16 +83,16 @@ def missed_writes(view: View, read: Operation) -> list[Operation]:
     # Writes that had ended by then are older.
     first = bisect_right(writes, seen_ns, key=end_ns)
     late = writes[first : bisect_left(writes, read.invoke_ns, key=end_ns)]
-    return [each for each in late if each.invoke_ns > seen_ns]
+    return [write for write in late if write.invoke_ns > seen_ns]
 
 
 def _acknowledged(view: View) -> dict[str, list[Operation]]:
-    """Return for each key its acknowledged writes in order of their ends."""
-    found: dict[str, list[Operation]] = {key: [] for key in view.by_key}
-    for each in sorted(view.operations, key=ended):
-        if each.kind.is_write and each.outcome is Outcome.OK:
-            found[each.key].append(each)
-    return found
+    """Return each key's acknowledged writes in order of completion."""
+    by_key: dict[str, list[Operation]] = {key: [] for key in view.by_key}
+    for op in sorted(view.operations, key=ended):
+        if op.kind.is_write and op.outcome is Outcome.OK:
+            by_key[op.key].append(op)
+    return by_key
 
 
 def newest_seen_ns(view: View, read: Operation) -> int:
@@ -108,17 +108,17 @@ def newest_seen_ns(view: View, read: Operation) -> int:
             for write_id, purged_ns in view.once(_purged).get(read.key, ())
             if purged_ns <= end_ns(read)
         ]
-    return max((each for each in ends if each is not None), default=-1)
+    return max((at_ns for at_ns in ends if at_ns is not None), default=-1)
 
 
 def _purged(view: View) -> dict[str, list[tuple[str, int]]]:
     """Return for each key its purged deletes, with the time."""
-    found: dict[str, list[tuple[str, int]]] = {}
+    by_key: dict[str, list[tuple[str, int]]] = {}
     for write_id, purged_ns in view.once(purged_deletes).items():
         write = view.writes.get(write_id)
         if write is not None:
-            found.setdefault(write.key, []).append((write_id, purged_ns))
-    return found
+            by_key.setdefault(write.key, []).append((write_id, purged_ns))
+    return by_key
 
 
 Draws: TypeAlias = NDArray[np.float64]
@@ -137,23 +137,23 @@ def miss_probability(n: int, r: int, w: int) -> float:
 
 
 def within_versions(n: int, r: int, w: int, k: int) -> float:
-    """Return the probability that a read returns one of the last ``k`` versions, at least."""
+    """Return a lower bound on the probability of reading one of the last ``k`` versions."""
     return 1.0 - miss_probability(n, r, w) ** k
 
 
 class Own(StrEnum):
-    """Which copies the coordinators hold themselves, so that no message travels."""
+    """Which coordinators are replicas of the key, and so reach one copy without a message."""
 
     NONE = "none"  # neither coordinator has a copy, as in the paper
-    WRITE = "write"  # only the writing one
-    READ = "read"  # only the reading one
+    WRITE = "write"  # only the write coordinator has a copy
+    READ = "read"  # only the read coordinator has a copy
     SAME = "same"  # one node coordinates both
     APART = "apart"  # two coordinators, each with a copy
 
 
 @dataclass(frozen=True, slots=True)
 class Legs:
-    """The four delays of WARS, and how late a coordinator acknowledges its own copy."""
+    """Samplers for the four WARS delays, and for a coordinator's write to its own copy."""
 
     write: Sampler
     acknowledgement: Sampler
@@ -164,7 +164,7 @@ class Legs:
 
 @dataclass(frozen=True, slots=True)
 class Visibility:
-    """The results of the draws, each ascending."""
+    """Results of the Monte Carlo trials, each array sorted in ascending order."""
 
     thresholds: Draws  # a read is fresh if it begins this long after the commit
     read_latencies: Draws  # until R responses arrived
@@ -224,7 +224,7 @@ def observed(delays: Draws) -> Sampler:
 TRIALS = 20_000  # per kind of pair
 BINS = 20
 VERSIONS_MAX = 10
-BIN_READS_MIN = 30  # bins with fewer are not compared
+BIN_READS_MIN = 30  # bins with fewer reads are not compared
 SPAN_MS_MIN = 1.0
 CERTAIN = 0.9995  # the predicted curve ends here
 SEED = 20_120_801  # fixed, so that a history always gives the same prediction
@@ -232,14 +232,14 @@ SEED = 20_120_801  # fixed, so that a history always gives the same prediction
 
 @dataclass(frozen=True, slots=True)
 class _Kind:
-    """What is known of a pair of write and read beforehand."""
+    """The routing of a write-read pair, which selects the delays used for its prediction."""
 
     own: Own
     write_forwarded: bool
     read_forwarded: bool
 
 
-# Of a read and the write that it should see: the milliseconds between, and whether it did.
+# A read and the write that it should see: (milliseconds between them, whether it was fresh, kind).
 _Pair: TypeAlias = tuple[float, bool, _Kind]
 
 
@@ -252,17 +252,17 @@ def pbs(view: View) -> Pbs | None:
     its hints are delivered, are left out.
 
     The prediction draws WARS from the one-way delays of the run's own messages
-    (``History.delays``). It is made for each pair by what is known of the coordinators: whether
-    they had a copy, whether they were the same node, and whether the operation was forwarded. The
+    (``History.delays``). It is computed for each pair from the routing: whether the coordinators
+    had a copy, whether they were the same node, and whether the operation was forwarded. The
     clients' own messages are part of t, so they are drawn too.
     """
     promises = view.history.promises
     n, r, w = promises.n, promises.r, promises.w
     if not n or promises.n_per_region:  # PBS assumes that all replicas are alike
         return None
-    behind = np.array([len(missed_writes(view, each)) for each in _judged_reads(view)])
+    behind = np.array([len(missed_writes(view, read)) for read in _judged_reads(view)])
     ks = range(1, VERSIONS_MAX + 1)
-    found = Pbs(
+    result = Pbs(
         n,
         r,
         w,
@@ -271,38 +271,38 @@ def pbs(view: View) -> Pbs | None:
     )
     pairs = list(_pairs(view))
     if not pairs:
-        found.note = "no read followed an acknowledged write of its key while nothing failed"
-        return found
-    _fill(found, pairs, _thresholds(view, found, {kind for _, _, kind in pairs}))
-    return found
+        result.note = "no read followed an acknowledged write of its key while nothing failed"
+        return result
+    _fill(result, pairs, _thresholds(view, result, {kind for _, _, kind in pairs}))
+    return result
 
 
 def _judged_reads(view: View) -> Iterator[Operation]:
     windows = list(_faulty(view))
-    for each in view.operations:
+    for op in view.operations:
         if (
-            each.kind is OperationKind.GET
-            and each.outcome is Outcome.OK
-            and each.phase is not Phase.FINAL
-            and each.consistency is None
-            and not each.replicas_asked
-            and not any(begin <= end_ns(each) and each.invoke_ns <= end for begin, end in windows)
+            op.kind is OperationKind.GET
+            and op.outcome is Outcome.OK
+            and op.phase is not Phase.FINAL
+            and op.consistency is None
+            and not op.replicas_asked
+            and not any(begin <= end_ns(op) and op.invoke_ns <= end for begin, end in windows)
         ):
-            yield each
+            yield op
 
 
 def _faulty(view: View) -> Iterator[tuple[int, int]]:
     """Yield (begin, end) of each fault, including the delivery of its hints."""
-    starts = [each.start_ns for each in view.faults]
-    delivered = [each.time_ns for each in view.told("hints_delivered")]
+    starts = [window.start_ns for window in view.faults]
+    delivered = [event.time_ns for event in view.told("hints_delivered")]
     for begin_ns, healed_ns in fault_windows(view.history):
-        following = min((each for each in starts if each > healed_ns), default=NEVER)
+        following = min((start_ns for start_ns in starts if start_ns > healed_ns), default=NEVER)
         yield begin_ns, max([healed_ns, *(at for at in delivered if healed_ns < at < following)])
 
 
 def _pairs(view: View) -> Iterator[_Pair]:
     """Yield each read with the newest write acknowledged before it began."""
-    owners = {key: {each.node for each in held} for key, held in view.held.items()}
+    owners = {key: {replica.node for replica in replicas} for key, replicas in view.held.items()}
     known: dict[str, _Alone] = {}
     for read in _judged_reads(view):
         if read.key not in known:
@@ -312,7 +312,7 @@ def _pairs(view: View) -> Iterator[_Pair]:
             continue
         # A purged delete leaves nothing.
         deleted = write.kind is OperationKind.DELETE and not read.seen
-        fresh = deleted or any(each.write_id == write.write_id for each in read.seen)
+        fresh = deleted or any(version.write_id == write.write_id for version in read.seen)
         holders = owners.get(read.key, set(view.history.nodes))
         kind = _Kind(_own(write, read, holders), _forwarded(view, write), _forwarded(view, read))
         yield (read.invoke_ns - end_ns(write)) / 1e6, fresh, kind
@@ -323,18 +323,18 @@ class _Alone:
 
     def __init__(self, operations: list[Operation]) -> None:
         self._writes = [
-            each for each in operations if each.kind.is_write and each.outcome is not Outcome.FAIL
+            op for op in operations if op.kind.is_write and op.outcome is not Outcome.FAIL
         ]
-        ends = [end_ns(each) if each.outcome is Outcome.OK else NEVER for each in self._writes]
-        self._ended = [-1, *accumulate(ends, max)]  # the last of the writes before each
+        ends = [end_ns(write) if write.outcome is Outcome.OK else NEVER for write in self._writes]
+        self._ended = [-1, *accumulate(ends, max)]  # latest end among all earlier writes
 
     def before(self, read: Operation) -> Operation | None:
         """Return the write that ``read`` should see, None if that is uncertain."""
-        at = bisect_left(self._writes, end_ns(read), key=lambda each: each.invoke_ns) - 1
-        if at < 0:
+        position = bisect_left(self._writes, end_ns(read), key=lambda write: write.invoke_ns) - 1
+        if position < 0:
             return None
-        write = self._writes[at]
-        certain = write.outcome is Outcome.OK and self._ended[at] < write.invoke_ns
+        write = self._writes[position]
+        certain = write.outcome is Outcome.OK and self._ended[position] < write.invoke_ns
         return write if certain and end_ns(write) < read.invoke_ns else None
 
 
@@ -365,7 +365,8 @@ def _thresholds(view: View, found: Pbs, kinds: set[_Kind]) -> dict[_Kind, Draws]
         found.note = "the one-way delays of messages were not recorded"
         return {}
     found.drawn_from = {leg: len(values) for leg, values in delays.items()}
-    # Requests wait in the core's queue first, and copies are taken in the same order.
+    # Requests first wait in the core's queue. The write leg omits that wait, since a replica
+    # handles writes and reads in order of arrival.
     legs = Legs(
         observed(delays["write"]),
         _queued(delays, "acknowledgement"),
@@ -381,38 +382,42 @@ def _thresholds(view: View, found: Pbs, kinds: set[_Kind]) -> dict[_Kind, Draws]
     for number, kind in enumerate(sorted(kinds, key=repr)):
         rng = np.random.default_rng([SEED, number])
         drawn = visibility(legs, found.n, found.r, found.w, trials=TRIALS, rng=rng, own=kind.own)
-        on_the_way = draw(rng, "reply") + draw(rng, "request")
+        transit_ms = draw(rng, "reply") + draw(rng, "request")
         if kind.write_forwarded:
-            on_the_way += draw(rng, "backward")
+            transit_ms += draw(rng, "backward")
         if kind.read_forwarded:
-            on_the_way += draw(rng, "queue") + draw(rng, "forward")
-        result[kind] = np.sort(rng.permutation(drawn.thresholds) - on_the_way)
+            transit_ms += draw(rng, "queue") + draw(rng, "forward")
+        result[kind] = np.sort(rng.permutation(drawn.thresholds) - transit_ms)
     return result
 
 
 def _queued(delays: dict[str, Draws], leg: str) -> Sampler:
     """Return a sampler of a leg including the wait in the core's queue."""
-    way = observed(delays[leg])
+    transit = observed(delays[leg])
     if "queue" not in delays:
-        return way
+        return transit
     wait = observed(delays["queue"])
-    return lambda rng, trials, replicas: wait(rng, trials, replicas) + way(rng, trials, replicas)
+    return lambda rng, trials, replicas: (
+        wait(rng, trials, replicas) + transit(rng, trials, replicas)
+    )
 
 
 def _fill(found: Pbs, pairs: list[_Pair], thresholds: dict[_Kind, Draws]) -> None:
-    """Sort the pairs into bins of t; each pair is predicted by its own kind and its own t."""
+    """Bin the pairs by t, predicting each pair from its own kind and its own t."""
     times = np.array([t_ms for t_ms, _, _ in pairs])
     fresh = np.array([seen for _, seen, _ in pairs])
     predicted = np.zeros(len(pairs))
     span_ms = SPAN_MS_MIN
     for kind, ascending in thresholds.items():
-        mine = np.array([each == kind for _, _, each in pairs])
-        predicted[mine] = np.searchsorted(ascending, times[mine], side="right") / len(ascending)
+        of_kind = np.array([pair_kind == kind for _, _, pair_kind in pairs])
+        predicted[of_kind] = np.searchsorted(ascending, times[of_kind], side="right") / len(
+            ascending
+        )
         span_ms = max(span_ms, float(ascending[int(CERTAIN * (len(ascending) - 1))]))
     if not thresholds and not fresh.all():
         span_ms = max(span_ms, float(times[~fresh].max()) * 1.25)
     edges = [span_ms * number / BINS for number in range(BINS + 1)] + [inf]
-    errors, chances = [], []
+    errors, variances = [], []
     for low, high in pairwise(edges):
         inside = (times >= low) & (times < high)
         reads = int(inside.sum())
@@ -423,7 +428,7 @@ def _fill(found: Pbs, pairs: list[_Pair], thresholds: dict[_Kind, Draws]) -> Non
         found.bins.append(VisibilityBin(low, last_ms, reads, int(fresh[inside].sum()), expected))
         if expected is not None and reads >= BIN_READS_MIN:
             errors.append((expected - found.bins[-1].share) ** 2)
-            chances.append(float((predicted[inside] * (1 - predicted[inside])).mean()) / reads)
+            variances.append(float((predicted[inside] * (1 - predicted[inside])).mean()) / reads)
     if errors:
         found.rmse = float(np.sqrt(np.mean(errors)))
-        found.rmse_by_chance = float(np.sqrt(np.mean(chances)))
+        found.rmse_by_chance = float(np.sqrt(np.mean(variances)))

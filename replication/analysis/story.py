@@ -1,12 +1,12 @@
-"""Chooses, of a recorded run, the few steps that show why a promise broke.
+"""Builds a short trace of a recorded run: the few steps that explain a violation.
 
-1. What the requests in question set off: the step that took a request, those that took its
-   messages, and so on, up to the wrong answer.
-2. What timers carried: each step that changed the versions in question on a replica that was asked,
-   and where its message came from.
-3. Without what had no part in it. A copy of a message counts with the first one, unless it is the
-   one that was answered.
-4. What was lost, or still on its way when the wrong answer came.
+1. Follow the effects of the relevant requests: the step that received a request, the steps that
+   received its messages, and so on, up to the incorrect response.
+2. Add background work started by timers: each step that changed the relevant versions on a queried
+   replica, and the origin of its message.
+3. Drop the steps that did not contribute. A duplicate of a message is merged with the first
+   delivery, unless it is the one that was answered.
+4. Add the messages that were lost, or still in flight at the time of the incorrect response.
 """
 
 from collections import Counter, defaultdict
@@ -16,7 +16,7 @@ from dataclasses import dataclass, field
 from replication.history import Operation
 from replication.history.steps import Message, Step
 
-DEPTH = 4  # messages in a row
+DEPTH = 4  # maximum length of a followed message chain
 ROWS_MAX = 15
 LOOSE_MAX = 6
 NODES_MAX = 7
@@ -24,42 +24,42 @@ NODES_MAX = 7
 
 @dataclass(slots=True)
 class News:
-    """Something that befell a node."""
+    """An event on a node, such as a crash, a partition or its election as leader."""
 
     at_ns: int
     node: str
     words: str
-    down: bool | None = None  # whether it is down from then on, if that changes
+    down: bool | None = None  # whether the node is down from then on; None: unchanged
 
 
 @dataclass(slots=True)
 class Focus:
-    """What is to be explained."""
+    """The violation or failure to explain, with the operations and nodes involved."""
 
     headline: str
     words: str
     causes: list[str]
-    until_ns: int  # when it was wrong
+    until_ns: int  # time of the violation
     key: str | None = None
-    operations: list[Operation] = field(default_factory=list)  # the last to end is the wrong one
+    operations: list[Operation] = field(default_factory=list)  # the last to end is the violation
     moments: list[tuple[int, str]] = field(default_factory=list)  # steps: (time, node)
     news: list[News] = field(default_factory=list)
-    nodes: list[str] = field(default_factory=list)  # whose versions of the key matter
-    versions: dict[str, str] = field(default_factory=dict)  # in order of time -> "missed", "found"
+    nodes: list[str] = field(default_factory=list)  # replicas whose versions of the key matter
+    versions: dict[str, str] = field(default_factory=dict)  # id -> "missed" | "found", oldest first
     drops: bool = False  # a version was dropped: the operations are all writes of the key
-    unserved: bool = False  # so what did nothing is the story
-    failed: bool = False  # the last step of all raised
-    endless: bool = False  # one thing led to more and more others
+    unserved: bool = False  # a request was not served, so steps without effect are shown too
+    failed: bool = False  # the last recorded step raised an exception
+    endless: bool = False  # one event caused an unbounded cascade of steps
 
 
 @dataclass(slots=True)
 class Story:
-    """The steps to show, and what their messages are joined to."""
+    """A trace: the steps to show, and the origin of each of their messages."""
 
     steps: list[Step]
     sources: dict[int, int]  # message -> the step to draw it from
-    loose: list[Message]  # lost, or late
-    dropped: tuple[str, str] | None = None  # a version, and the one that stayed instead
+    loose: list[Message]  # messages that were lost or late
+    dropped: tuple[str, str] | None = None  # (dropped version, version that replaced it)
 
 
 def choose(steps: Sequence[Step], focus: Focus) -> Story:
@@ -69,7 +69,7 @@ def choose(steps: Sequence[Step], focus: Focus) -> Story:
 
 class _Choice:
     def __init__(self, steps: Sequence[Step], focus: Focus) -> None:
-        self.steps = [each for each in steps if each.at_ns <= focus.until_ns]
+        self.steps = [step for step in steps if step.at_ns <= focus.until_ns]
         self.focus = focus
         self.takers: dict[int, list[Step]] = defaultdict(list)
         self.sender: dict[int, Step] = {}
@@ -78,13 +78,13 @@ class _Choice:
                 self.takers[step.took.number].append(step)
             for message in (*step.sent, *step.answers):
                 self.sender[message.number] = step
-        self.start_ns = min([each.invoke_ns for each in focus.operations], default=0)
-        self.ranks: dict[int, int] = {}  # step -> how much it matters; 0: most
+        self.start_ns = min([op.invoke_ns for op in focus.operations], default=0)
+        self.ranks: dict[int, int] = {}  # step number -> relevance; 0 is the highest
         self.followed: set[int] = set()
-        self.homes: list[tuple[Step, Step | None]] = []  # who was asked, and answered
+        self.homes: list[tuple[Step, Step | None]] = []  # (request step, response step)
 
     def story(self) -> Story:
-        by_number = {each.number: each for each in self.steps}
+        by_number = {step.number: step for step in self.steps}
         dropped = self._dropped() if self.focus.drops else None
         for operation in self.focus.operations:
             if dropped is not None and operation.write_id not in dropped:
@@ -97,38 +97,49 @@ class _Choice:
             self._matters(self.steps[-1], 0)
         self._changes()
         self._parts(by_number)
-        if not self.ranks:  # nothing has happened, and that is the story
-            self.ranks = {each.number: 0 for each in self.steps[-ROWS_MAX:]}
-        shown = [by_number[each] for each in self._few(by_number)]
+        if not self.ranks:  # no step is relevant, so show the last ones
+            self.ranks = {step.number: 0 for step in self.steps[-ROWS_MAX:]}
+        shown = [by_number[number] for number in self._few(by_number)]
         sources = {m: self._first(step).number for m, step in self.sender.items()}
         return Story(shown, sources, [*self._loose(shown)][:LOOSE_MAX], dropped)
 
     def _few(self, by_number: dict[int, Step]) -> list[int]:
-        """Return the steps that matter most, of few nodes: of what was not served the first."""
-        way = 1 if self.focus.unserved else -1
+        """Return the most relevant steps within the row and node limits.
+
+        Ties go to the earliest steps if a request was not served, and otherwise to the latest.
+        """
+        direction = 1 if self.focus.unserved else -1
         nodes: set[str] = set()
         chosen: list[int] = []
-        for each in sorted(self.ranks, key=lambda each: (self.ranks[each], way * each)):
-            node = by_number[each].node
-            source = self.sender.get(took.number) if (took := by_number[each].took) else None
-            meant = nodes | {node} | ({source.node} if source else set())
-            if len(chosen) < ROWS_MAX and len(meant) <= NODES_MAX:
-                nodes = meant
-                chosen.append(each)
+        for number in sorted(
+            self.ranks, key=lambda number: (self.ranks[number], direction * number)
+        ):
+            node = by_number[number].node
+            source = (
+                self.sender.get(received.number) if (received := by_number[number].took) else None
+            )
+            with_step = nodes | {node} | ({source.node} if source else set())
+            if len(chosen) < ROWS_MAX and len(with_step) <= NODES_MAX:
+                nodes = with_step
+                chosen.append(number)
         return sorted(chosen)
 
     def _moments(self) -> None:
-        """Keep the steps in which a node took a role, and from where it stood to where it led."""
+        """Keep the role changes in the focus, and the steps from a candidacy to the election."""
         wanted = {*self.focus.moments}
-        found = [each for each in self.steps if each.role and (each.at_ns, each.node) in wanted]
-        for place, step in enumerate(found):
+        role_steps = [
+            step for step in self.steps if step.role and (step.at_ns, step.node) in wanted
+        ]
+        for position, step in enumerate(role_steps):
             self._matters(step, 0)
-            led = next((each for each in found[place + 1 :] if each.node == step.node), None)
-            if led is not None or (self.focus.unserved and not place):
-                self.homes.append((step, led))
+            next_role = next(
+                (later for later in role_steps[position + 1 :] if later.node == step.node), None
+            )
+            if next_role is not None or (self.focus.unserved and not position):
+                self.homes.append((step, next_role))
                 self._follow([step])
-        if found and not self.focus.unserved:
-            self.steps = [each for each in self.steps if each.number <= found[-1].number]
+        if role_steps and not self.focus.unserved:
+            self.steps = [step for step in self.steps if step.number <= role_steps[-1].number]
 
     def _busiest(self) -> Step:
         """Return the request or timer that led to the most steps."""
@@ -136,26 +147,27 @@ class _Choice:
         for step in self.steps:
             source = self.sender.get(step.took.number) if step.took else None
             roots[step.number] = roots.get(source.number, step) if source else step
-        counts = Counter(each.number for each in roots.values())
-        return max(roots.values(), key=lambda each: (counts[each.number], -each.number))
+        counts = Counter(root.number for root in roots.values())
+        return max(roots.values(), key=lambda root: (counts[root.number], -root.number))
 
     def _dropped(self) -> tuple[str, str] | None:
-        """Return the version in question, or one based on it, that was dropped for another; the
-        story ends there.
+        """Return the dropped version and its replacement, and end the trace at that step.
+
+        The dropped version is the one in the focus, or a descendant of it.
         """
-        based = {each.write_id: {*each.based_on} for each in self.focus.operations}
+        based = {op.write_id: {*op.based_on} for op in self.focus.operations}
         alive = {*self.focus.versions}
         for step, before, now in self._holdings():
-            alive |= {each for each in now if alive & based.get(each, set())}
+            alive |= {version for version in now if alive & based.get(version, set())}
             lost = sorted(before & alive - now)
             if lost and now and not now & alive:
-                self.steps = [each for each in self.steps if each.number <= step.number]
+                self.steps = [earlier for earlier in self.steps if earlier.number <= step.number]
                 self._matters(step, 0)
                 return lost[0], sorted(now)[0]
         return None
 
     def _matters(self, step: Step, rank: int) -> None:
-        """Keep a step, and where its message came from."""
+        """Keep a step and the chain of steps that sent its message."""
         self.ranks[step.number] = min(rank, self.ranks.get(step.number, rank))
         for _ in range(DEPTH):
             source = self.sender.get(step.took.number) if step.took else None
@@ -167,23 +179,23 @@ class _Choice:
             self.ranks[step.number] = rank + 1
 
     def _first(self, step: Step) -> Step:
-        """Return the step that took the same message first: a copy says the same."""
+        """Return the step that first received the same message: a duplicate adds nothing."""
         copied = step.took is not None and step.number not in self.ranks
         return self.takers[step.took.number][0] if copied and step.took else step
 
     def _operation(self, operation: Operation) -> None:
-        """Follow what a client's request set off, and find who answered it."""
+        """Follow the steps that a client's request caused, and find the response."""
         end_ns = operation.complete_ns or self.focus.until_ns
         answer = next(
             (
                 step
                 for step in self.steps
-                for each in step.answers
-                if each.receiver == operation.client and end_ns in each.arrivals
+                for message in step.answers
+                if message.receiver == operation.client and end_ns in message.arrivals
             ),
             None,
         )
-        asked = [
+        request_steps = [
             step
             for step in self.steps
             if step.took is not None
@@ -191,12 +203,12 @@ class _Choice:
             and operation.key in step.took.keys
             and operation.invoke_ns <= step.took.left_ns <= end_ns
         ]
-        for step in asked if answer is None else asked[-1:]:
+        for step in request_steps if answer is None else request_steps[-1:]:
             self.ranks[step.number] = 0
             self.homes.append((step, answer))
         if answer is not None:
             self._matters(answer, 0)
-        self._follow(asked)
+        self._follow(request_steps)
 
     def _follow(self, steps: Sequence[Step]) -> None:
         queue = [(step, 0) for step in steps]
@@ -207,65 +219,69 @@ class _Choice:
                 queue += [(to, depth + 1) for m in step.sent for to in self.takers[m.number]]
 
     def _changes(self) -> None:
-        """Keep the steps that brought or took a version in question, whatever set them off."""
+        """Keep the steps that added or removed a relevant version, whatever caused them."""
         focus = self.focus
         for step, before, now in self._holdings():
-            # That a third version took its place is another story.
+            # Ignore a step that replaces a relevant version with an unrelated one.
             changed = {*focus.versions} & (now - before or before - now)
             inside = step.at_ns >= self.start_ns > 0 and step.node in focus.nodes
             if inside and (changed or step.starts):
                 self._matters(step, 1)
 
     def _holdings(self) -> Iterator[tuple[Step, set[str], set[str]]]:
-        """Yield where a node came to hold other versions of the key: the step, before, and now."""
-        held: dict[str, set[str]] = {}
+        """Yield (step, versions before, versions after) for each change of the key on a node."""
+        stored: dict[str, set[str]] = {}
         for step in self.steps:
             versions = step.holds.get((step.node, self.focus.key or ""))
             if versions is not None:
-                yield step, held.get(step.node, set()), {*versions}
-                held[step.node] = {*versions}
+                yield step, stored.get(step.node, set()), {*versions}
+                stored[step.node] = {*versions}
 
     def _parts(self, by_number: dict[int, Step]) -> None:
-        """Keep, of what followed, what had a part in an answer. The last steps come first."""
-        heard: set[tuple[str, str, bytes]] = set()
+        """Keep the followed steps that contributed to a response, working backwards."""
+        delivered: set[tuple[str, str, bytes]] = set()
         counted = set()
         for number in sorted(self.followed):
             step = by_number[number]
             if step.took is not None and self._counts(step):
-                said = (step.node, step.took.sender, step.took.content)
-                if said not in heard:
+                delivery = (step.node, step.took.sender, step.took.content)
+                if delivery not in delivered:
                     counted.add(number)
-                heard.add(said)
+                delivered.add(delivery)
         for number in sorted(self.followed, reverse=True):
             step = by_number[number]
-            led = any(to.number in self.ranks for m in step.sent for to in self.takers[m.number])
-            if number in self.ranks or not (led or number in counted or self.focus.unserved):
+            contributed = any(
+                to.number in self.ranks for m in step.sent for to in self.takers[m.number]
+            )
+            if number in self.ranks or not (
+                contributed or number in counted or self.focus.unserved
+            ):
                 continue
             self.ranks.setdefault(self._first(step).number, 2)
 
     def _counts(self, step: Step) -> bool:
-        """Return whether a step may have counted for an answer: its node was still waiting."""
+        """Return whether a step may have contributed to a response: its node was still waiting."""
         return any(
-            step.node == asked.node
-            and asked.number < step.number
+            step.node == request.node
+            and request.number < step.number
             and (answer is None or step.number < answer.number)
-            for asked, answer in self.homes
+            for request, answer in self.homes
         )
 
     def _loose(self, shown: Iterable[Step]) -> Iterator[Message]:
-        """Yield what was lost or late, once for each receiver and sender."""
+        """Yield the lost or late messages, one per sender and receiver."""
         answered = {answer.node for _, answer in self.homes if answer is not None}
-        told: set[tuple[str, str]] = set()
-        for step in [*shown][:-1]:  # what the last one sent comes after the story
+        reported: set[tuple[str, str]] = set()
+        for step in [*shown][:-1]:  # the last step's messages arrive after the trace ends
             if step.number not in self.followed:
                 continue
             for message in step.sent:
-                way = message.sender, message.receiver
+                link = message.sender, message.receiver
                 late = not message.arrivals or min(message.arrivals) > self.focus.until_ns
-                # Who is down gets nothing; that matters where it is the story.
+                # A node that is down receives nothing; show that only if the focus needs it.
                 wanted = self.focus.unserved or message.receiver in self.focus.nodes
-                deaf = not late and wanted and not self.takers[message.number]
-                untold = way not in told and message.receiver not in answered
-                if message.told and untold and (late or deaf):
-                    told.add(way)
+                unprocessed = not late and wanted and not self.takers[message.number]
+                unreported = link not in reported and message.receiver not in answered
+                if message.told and unreported and (late or unprocessed):
+                    reported.add(link)
                     yield message

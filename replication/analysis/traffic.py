@@ -1,19 +1,19 @@
-"""What goes from one region to another, where the providers of clouds charge for it."""
+"""Cross-region traffic, which cloud providers charge for."""
 
 from replication.analysis.view import View
 from replication.history import SeenVersion
 
 
 def bytes_between_regions(view: View) -> int:
-    """Return the bytes of messages between nodes, and of the values that clients sent and got.
+    """Return the cross-region bytes of node-to-node messages and of client values.
 
-    What surrounds a value on its way to a client is left out: keys, contexts and protocols.
+    Client traffic counts only the values, not keys, contexts or protocol overhead.
     """
     region, total = view.history.regions, view.history.links.bytes_between_regions
-    for each in view.operations:
-        if each.node is not None and region.get(each.client) != region.get(each.node):
-            total += len(each.value or "")
-            total += sum(_length(view, seen) for seen in each.seen)
+    for op in view.operations:
+        if op.node is not None and region.get(op.client) != region.get(op.node):
+            total += len(op.value or "")
+            total += sum(_length(view, seen) for seen in op.seen)
     return total
 
 

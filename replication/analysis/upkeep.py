@@ -1,17 +1,17 @@
-"""What nodes do besides serving: repairs, snapshots, changes of members and gossip.
+"""Background work of nodes: repair, hinted handoff, snapshots, membership changes and gossip.
 
-The sums are those of the counters in every node's status, and of events with more detail. A counter
-that no backend of this run has is left out. So a dash in the report means "not counted", and 0
-means "never happened".
+Totals come from the counters in every node's status, and from events where those have more detail.
+A counter that no backend of this run has is left out. So a dash in the report means "not counted",
+and 0 means "never happened".
 
-Three kinds of work share links, disks and nodes with the clients, so the latencies meanwhile are
-shown for each:
+Three kinds of work compete with clients for links, disks and nodes, so each is reported with the
+client latencies during it:
 
-- *hints* for a node that was away. All other nodes have kept some, and replay them when it is heard
-  again (Dynamo §4.6; for a storm of them see scylladb#7976);
-- *snapshots* for followers that the log could no longer help;
-- *changes of members*. The cluster reports when one is done. If new owners answer before they have
-  the data (``ring_changes = "eager"``), it lasts until the last of them has it.
+- *hinted handoff* to a node that was down. The other nodes have stored hints, and replay them when
+  it is reachable again (Dynamo §4.6; for a hint storm see scylladb#7976);
+- *snapshots* for followers that are too far behind to catch up from the log;
+- *membership changes*. The cluster reports when one is done. If new owners serve requests before
+  they have the data (``ring_changes = "eager"``), the change lasts until the last of them has it.
 """
 
 from collections import Counter, defaultdict
@@ -54,37 +54,37 @@ def repairs(view: View) -> dict[str, int]:
     A killed node counts from 0 again, so its earlier counts are missing.
     """
     counters = view.history.counters.values()
-    found = {
-        name: sum(each.get(name, 0) for each in counters)
+    totals = {
+        name: sum(of_node.get(name, 0) for of_node in counters)
         for name in _COUNTERS
-        if any(name in each for each in counters)
+        if any(name in of_node for of_node in counters)
     }
-    if "false_suspicions" in found:
-        found["taken_for_dead"] = len(view.told("peer_suspected"))
-    if "deletes_undone" in found:
-        found["deletes_undone"] = len(view.once(undone_deletes))
-    healed = sum(len(each.fields.get("write_ids", ())) for each in view.told("read_repaired"))
-    if healed or "read_repairs_sent" in found:
-        found["versions_healed"] = healed
-    return found
+    if "false_suspicions" in totals:
+        totals["taken_for_dead"] = len(view.told("peer_suspected"))
+    if "deletes_undone" in totals:
+        totals["deletes_undone"] = len(view.once(undone_deletes))
+    healed = sum(len(event.fields.get("write_ids", ())) for event in view.told("read_repaired"))
+    if healed or "read_repairs_sent" in totals:
+        totals["versions_healed"] = healed
+    return totals
 
 
 def _took(view: View, start_ns: int, end_ns: int) -> dict[str, Any]:
-    """Return the time of some work, and the latencies before and during it."""
+    """Return the interval of a background task, and the client latencies before and during it."""
     history = view.history
-    calm_ns = min((each.start_ns for each in view.faults), default=history.load_end_ns)
+    first_fault_ns = min((window.start_ns for window in view.faults), default=history.load_end_ns)
     return {
         "start_ns": start_ns,
         "end_ns": end_ns,
         "duration_ns": end_ns - start_ns,
         "during": percentiles_within(view, start_ns, min(end_ns, history.load_end_ns)),
-        "before": percentiles_within(view, history.measure_start_ns, calm_ns),
+        "before": percentiles_within(view, history.measure_start_ns, first_fault_ns),
     }
 
 
 def handoffs(view: View) -> list[Handoff]:
-    """Return every return of a node with hints, kept or refused, in order of time."""
-    found = [
+    """Return a handoff for each recovered node with delivered or refused hints, in time order."""
+    result = [
         handoff
         for window in view.faults
         if (window.fault.takes_down and window.fault.kind != "replace")
@@ -92,34 +92,34 @@ def handoffs(view: View) -> list[Handoff]:
         for node in window.fault.nodes
         for handoff in _handoff_of(view, window, node)
     ]
-    return sorted(found, key=lambda each: each.start_ns)
+    return sorted(result, key=lambda handoff: handoff.start_ns)
 
 
 def _handoff_of(view: View, window: Window, node: str) -> Iterator[Handoff]:
     back_ns = window.fault.healed_ns
     if back_ns is None:
         return
-    struck_again = (each.start_ns for each in view.faults if node in each.fault.nodes)
-    until_ns = min((each for each in struck_again if each > back_ns), default=NEVER)
+    fault_starts_ns = (other.start_ns for other in view.faults if node in other.fault.nodes)
+    until_ns = min((start_ns for start_ns in fault_starts_ns if start_ns > back_ns), default=NEVER)
 
     def told(name: str, since_ns: int) -> list[NodeEvent]:
         return [
-            each
-            for each in view.told(name)
-            if each.fields.get("target") == node and since_ns <= each.time_ns < until_ns
+            event
+            for event in view.told(name)
+            if event.fields.get("target") == node and since_ns <= event.time_ns < until_ns
         ]
 
     pages = told("hints_delivered", back_ns)
     refused = Counter(
-        str(each.fields.get("reason") or "") for each in told("hint_refused", window.start_ns)
+        str(event.fields.get("reason") or "") for event in told("hint_refused", window.start_ns)
     )
     if pages or refused:
         yield Handoff(
-            **_took(view, back_ns, max((each.time_ns for each in pages), default=back_ns)),
+            **_took(view, back_ns, max((page.time_ns for page in pages), default=back_ns)),
             node=node,
-            hints=sum(each.number("hints") for each in pages),
-            bytes=sum(each.number("bytes") for each in pages),
-            senders=len({each.node for each in pages}),
+            hints=sum(page.number("hints") for page in pages),
+            bytes=sum(page.number("bytes") for page in pages),
+            senders=len({page.node for page in pages}),
             refused=dict(refused),
             refused_count=refused.total(),
         )
@@ -142,8 +142,8 @@ def snapshots(view: View) -> list[SnapshotInstall]:
 
 
 def _bytes_sent(view: View, installed: NodeEvent) -> int | None:
-    """Return the bytes sent for it, as its sender reported afterwards."""
-    told = (
+    """Return the bytes sent for a snapshot, as its sender reported afterwards."""
+    sizes = (
         event.number("bytes")
         for event in view.told("snapshot_sent")
         if event.node == installed.fields.get("sender")
@@ -151,29 +151,29 @@ def _bytes_sent(view: View, installed: NodeEvent) -> int | None:
         and event.fields.get("index") == installed.fields.get("index")
         and event.time_ns >= installed.time_ns
     )
-    return next(told, None)
+    return next(sizes, None)
 
 
 def member_changes(view: View) -> list[MemberChange]:
-    """Return every completed change, in order of time."""
+    """Return every completed membership change, in time order."""
     history = view.history
-    done = [each for each in view.member_changes if each.fault.effective]
-    ends = [*(each.start_ns for each in done), max(history.settle_end_ns, history.load_end_ns)]
-    found = []
+    done = [window for window in view.member_changes if window.fault.effective]
+    ends = [*(window.start_ns for window in done), max(history.settle_end_ns, history.load_end_ns)]
+    changes = []
     for window, (start_ns, until_ns) in zip(done, pairwise(ends), strict=True):
         moved = [
-            each for each in view.told("partitions_moved") if start_ns <= each.time_ns < until_ns
+            event for event in view.told("partitions_moved") if start_ns <= event.time_ns < until_ns
         ]
         done_ns = start_ns if window.fault.healed_ns is None else window.fault.healed_ns
-        found.append(
+        changes.append(
             MemberChange(
-                **_took(view, start_ns, max([done_ns, *(each.time_ns for each in moved)])),
+                **_took(view, start_ns, max([done_ns, *(event.time_ns for event in moved)])),
                 words=window.fault.words,
-                keys=sum(each.number("keys") for each in moved) if moved else None,
-                bytes=sum(each.number("bytes") for each in moved) if moved else None,
+                keys=sum(event.number("keys") for event in moved) if moved else None,
+                bytes=sum(event.number("bytes") for event in moved) if moved else None,
             )
         )
-    return found
+    return changes
 
 
 SPREADS_MAX = 100
@@ -181,32 +181,36 @@ ORACLE_STEPS = 60_000  # nodes times trials: the mean is exact to 1 %
 
 
 def gossip(view: View) -> Gossip | None:
-    """Return in how many rounds of gossip news spread; None if no node reports any.
+    """Return how many gossip rounds updates took to spread; None if no node reports any.
 
-    The news is that a suspected node is alive, with a higher incarnation (SWIM §4.2). Only the node
-    itself can say that, and all others learn it by gossip, which travels with probes and their
-    answers. So in each round every node exchanges news with one other.
+    The measured update is that a suspected node is alive, with a higher incarnation (SWIM §4.2).
+    Only that node can originate it, and all others learn it by gossip, piggybacked on probes and
+    their responses. So in each round every node exchanges updates with one other.
     """
     history = view.history
     round_ns = history.promises.gossip_round_ns
     learned: dict[str, list[NodeEvent]] = defaultdict(list)  # by the node it is about
     for event in view.told("incarnation_learned"):
         learned[event.fields["peer"]].append(event)
-    said = [
+    refutations = [
         event
         for event in view.told("incarnation_learned")
         if event.node == event.fields["peer"]
         and history.measure_start_ns <= event.time_ns < history.load_end_ns
     ]
-    if not said or not round_ns:
+    if not refutations or not round_ns:
         return None
-    away = [each for each in view.once(role_periods) if each.role in (DOWN, PAUSED)]
+    down_periods = [period for period in view.once(role_periods) if period.role in (DOWN, PAUSED)]
     spreads = []
-    for event in said:
-        deaf = {each.node for each in away if each.start_ns <= event.time_ns < each.end_ns}
-        living = [each for each in history.nodes if each != event.node and each not in deaf]
+    for event in refutations:
+        unreachable = {
+            period.node
+            for period in down_periods
+            if period.start_ns <= event.time_ns < period.end_ns
+        }
+        living = [node for node in history.nodes if node != event.node and node not in unreachable]
         spreads.append(_spread(event, learned[event.node], living, round_ns))
-    rounds = [each.rounds for each in spreads if each.rounds is not None]
+    rounds = [spread.rounds for spread in spreads if spread.rounds is not None]
     oracle = push_pull_rounds(len(history.nodes))
     return Gossip(
         nodes=len(history.nodes),
@@ -228,21 +232,21 @@ def _spread(said: NodeEvent, learned: list[NodeEvent], living: list[str], round_
     for event in learned:
         if event.time_ns >= said.time_ns and event.fields["incarnation"] >= incarnation:
             known.setdefault(event.node, event.time_ns)
-    heard = [each for each in living if each in known]
-    found = Spread(said.node, incarnation, said.time_ns, len(heard), len(living))
-    if living and len(heard) == len(living):
-        found.last = max(heard, key=known.__getitem__)
-        found.ended_ns = known[found.last]
-        found.rounds = -((said.time_ns - found.ended_ns) // round_ns)
-    return found
+    informed = [node for node in living if node in known]
+    spread = Spread(said.node, incarnation, said.time_ns, len(informed), len(living))
+    if living and len(informed) == len(living):
+        spread.last = max(informed, key=known.__getitem__)
+        spread.ended_ns = known[spread.last]
+        spread.rounds = -((said.time_ns - spread.ended_ns) // round_ns)
+    return spread
 
 
 @cache
 def push_pull_rounds(nodes: int) -> float:
-    """Return the mean number of push-pull rounds until all of ``nodes`` know, by simulation.
+    """Return the simulated mean number of push-pull rounds for a rumour to reach all nodes.
 
     Partners are random (Karp, Schindelhauer, Shenker and Voecking, "Randomized Rumor Spreading",
-    FOCS 2000). What a node learns in one round it passes on in the next.
+    FOCS 2000). A node that is informed in one round passes the rumour on in the next.
     """
     if nodes < 2:
         return 0.0
@@ -251,16 +255,16 @@ def push_pull_rounds(nodes: int) -> float:
 
 
 def _rounds(nodes: int, rng: Random) -> int:
-    knowing = {0}
+    informed = {0}
     rounds = 0
-    while len(knowing) < nodes:
+    while len(informed) < nodes:
         rounds += 1
-        told = set()
+        reached = set()
         for node in range(nodes):
-            met = (node + 1 + int(rng.random() * (nodes - 1))) % nodes
-            if node in knowing:
-                told.add(met)
-            elif met in knowing:
-                told.add(node)
-        knowing |= told
+            partner = (node + 1 + int(rng.random() * (nodes - 1))) % nodes
+            if node in informed:
+                reached.add(partner)
+            elif partner in informed:
+                reached.add(node)
+        informed |= reached
     return rounds

@@ -1,4 +1,4 @@
-"""Values of other tools, as they are compared and shown: ``true`` is not 1, ``:a`` is not "a"."""
+"""Comparison and display of values in external histories: ``true`` is not 1, ``:a`` is not "a"."""
 
 import json
 import math
@@ -10,7 +10,7 @@ _ELEMENTS_MAX = 40
 
 
 class Truth:
-    """``true`` or ``false``. Python's own are equal to 1 and 0."""
+    """``true`` or ``false``, distinct from 1 and 0, unlike Python's booleans."""
 
     __slots__ = ("word",)
 
@@ -22,11 +22,11 @@ TRUE, FALSE = Truth("true"), Truth("false")
 
 
 def comparable(value: Any) -> Hashable:
-    """Return ``value`` so that equal ones, and only they, are equal and have the same hash."""
+    """Return a hashable form of ``value`` that equals only the forms of equal values."""
     kind = type(value)
-    found: Hashable = value
+    unchanged: Hashable = value
     if kind is int or kind is str or value is None:
-        return found
+        return unchanged
     if kind is bool:
         return TRUE if value else FALSE
     if kind is tuple or kind is list:
@@ -35,7 +35,7 @@ def comparable(value: Any) -> Hashable:
         return tuple(sorted(map(comparable, value.items()), key=str))
     if kind is float and math.isnan(value):
         return "##NaN"
-    return frozenset(map(comparable, value)) if kind is frozenset else found
+    return frozenset(map(comparable, value)) if kind is frozenset else unchanged
 
 
 def is_number(value: Any) -> bool:
@@ -47,7 +47,7 @@ def is_collection(value: Any) -> bool:
 
 
 def in_words(value: Any) -> str:
-    """Return a value as people write it, shortened: a text is in quotes, 1 is not "1"."""
+    """Format a value for display, truncated. Strings are quoted, so 1 differs from "1"."""
     text = _written(value)
     return text if len(text) <= _CHARACTERS_MAX else text[:_CHARACTERS_MAX] + "..."
 
@@ -66,6 +66,8 @@ def _written(value: Any) -> str:
     if isinstance(value, tuple | list):
         return f"[{', '.join(map(_written, value[:_ELEMENTS_MAX]))}]"
     if isinstance(value, frozenset):
-        shown = sorted(value, key=lambda each: (str(type(each)), len(str(each)), str(each)))
+        shown = sorted(
+            value, key=lambda element: (str(type(element)), len(str(element)), str(element))
+        )
         return f"{{{', '.join(map(_written, shown[:_ELEMENTS_MAX]))}}}"
     return str(value) if is_number(value) else "?"

@@ -1,4 +1,4 @@
-"""What a check is, when it is promised, and when a history has too little for a pass."""
+"""The ``Check`` type, the guarantees in force, and the evidence that a pass requires."""
 
 from collections import Counter
 from collections.abc import Callable, Sequence
@@ -14,36 +14,36 @@ WITNESSES_MAX = 5  # for each check
 _RULE_OF_THREE = 3
 _NOTHING = "there was nothing to judge"
 _WEAK_LEVELS = ("local", "one", "any")
-# Refused for their content, or never sent: the service was fine.
+# Errors that do not indicate unavailability: the request was rejected for its content, or not sent.
 _SERVED_ALL_THE_SAME = ("Conflict", "InvalidRequest", "NothingRead")
 
 
 @dataclass(frozen=True, slots=True)
 class Check:
-    """One check: its name, what it finds, and its source."""
+    """One check: its name, the anomaly that it detects, and its source."""
 
     name: str
     title: str
-    finds: str  # what a VIOLATED shows
+    finds: str  # the anomaly that a VIOLATED verdict proves
     source: str
-    look: Callable[[View], Finding]  # finds violations; ``judge`` adds what the rest is worth
-    # Whether it fits the workload.
+    look: Callable[[View], Finding]  # finds violations; ``judge`` also weighs the evidence
+    # Whether the check applies to the workload.
     applies: Callable[[View], bool] = lambda view: view.once(reads_show_writes)
 
     def judge(self, view: View) -> Finding:
-        """Return the finding, which takes the whole history into account."""
+        """Run the check, and downgrade VALID to UNKNOWN if the history is inconclusive."""
         finding = self.look(view)
         doubts = [*view.problems[:3], *view.once(inconclusive)]
         if finding.coverage.judged == 0:
             doubts.append(_NOTHING)
-        elif unserved_words := view.once(unserved):
-            doubts.append(unserved_words)
+        elif unserved_reason := view.once(unserved):
+            doubts.append(unserved_reason)
         doubts += [f"the run broke: {problem}" for problem in view.history.problems[:1]]
         return _weigh(finding, doubts)
 
 
-# What ``History.promises`` means for this history. A broken promise fails a run, a known weakness
-# only informs.
+# The guarantees (``History.promises``) that apply to this history. Violating a guarantee fails a
+# run; an anomaly that the side does not rule out is only reported.
 
 
 def reads_weaker(view: View, read: Operation) -> bool:
@@ -61,96 +61,98 @@ def promises_durability(view: View) -> bool:
     """
     promises = view.history.promises
     return promises.durable and (
-        promises.idempotent or not any(each.repeats for each in view.operations)
+        promises.idempotent or not any(op.repeats for op in view.operations)
     )
 
 
 def reads_show_writes(view: View) -> bool:
-    """Return whether a version stands for the one write that it names; call through ``View.once``.
+    """Return whether each version corresponds to exactly one write; call through ``View.once``.
 
-    Not if the store merges updates of counters and sets: then one version contains many.
+    This is false if the store merges updates of counters and sets: one version then holds many.
     """
-    return all(each.update is None for each in view.operations)
+    return all(op.update is None for op in view.operations)
 
 
 def coverage(view: View, *, reads: bool, judged: int | None = None) -> Coverage:
-    """Return the operations behind a check of all writes, and with ``reads`` of all reads.
+    """Return the coverage of a check of all writes, and with ``reads`` also of all reads.
 
-    They are acknowledged operations and writes with an unknown outcome. Failed ones appear in
+    It counts acknowledged operations and writes with an unknown outcome. Failed ones appear in
     ``by_outcome`` only, since they did not happen.
     """
-    found = counted(view.tally, len(view.by_key), reads=reads)
-    found.by_fault = dict(view.once(acknowledged_by_fault))
-    found.by_side = dict(view.once(acknowledged_by_side))
+    result = counted(view.tally, len(view.by_key), reads=reads)
+    result.by_fault = dict(view.once(acknowledged_by_fault))
+    result.by_side = dict(view.once(acknowledged_by_side))
     if judged is not None:
-        found.judged = judged
-    return found
+        result.judged = judged
+    return result
 
 
 def counted(
     tally: Counter[tuple[OperationKind, Outcome]], keys: int, *, reads: bool = True
 ) -> Coverage:
     kinds = [kind for kind in OperationKind if reads or kind.is_write]
-    found = Coverage(keys=keys)
-    found.by_outcome = {each: sum(tally[kind, each] for kind in kinds) for each in Outcome}
+    result = Coverage(keys=keys)
+    result.by_outcome = {
+        outcome: sum(tally[kind, outcome] for kind in kinds) for outcome in Outcome
+    }
     for kind in kinds:
         count = tally[kind, Outcome.OK]
         count += tally[kind, Outcome.UNKNOWN] if kind.is_write else 0
         if count:
-            found.by_kind[kind] = count
-    found.judged = sum(found.by_kind.values())
-    return found
+            result.by_kind[kind] = count
+    result.judged = sum(result.by_kind.values())
+    return result
 
 
 def acknowledged_by_fault(view: View) -> dict[int, int]:
     """Return for each fault how many operations were invoked and acknowledged during it."""
-    found = {fault.number: 0 for fault in view.history.faults}
+    counts = {fault.number: 0 for fault in view.history.faults}
     for window in view.faults:
-        found[window.fault.number] = int(np.count_nonzero(_acknowledged_in(view, window)))
-    return found
+        counts[window.fault.number] = int(np.count_nonzero(_acknowledged_in(view, window)))
+    return counts
 
 
 def acknowledged_by_side(view: View) -> dict[str, int]:
     """Return for each side of each partition how many operations its clients got acknowledged."""
-    found: dict[str, int] = {}
+    counts: dict[str, int] = {}
     for window in view.faults:
         for side in window.fault.sides:
             nodes = [name for name in side if name in view.history.nodes]
             if nodes and not set(side).isdisjoint(view.columns.clients):
                 inside = _acknowledged_in(view, window) & view.columns.of(side)
                 name = f"fault {window.fault.number}, beside {', '.join(nodes)}"
-                found[name] = int(np.count_nonzero(inside))
-    return found
+                counts[name] = int(np.count_nonzero(inside))
+    return counts
 
 
 def _acknowledged_in(view: View, window: Window) -> Mask:
-    """Return what was invoked and acknowledged during a fault."""
-    loaded = view.columns
-    ended = loaded.complete <= _shows_until(view, window)
-    return loaded.ok & (loaded.invoke >= window.start_ns) & ended
+    """Return a mask of the operations invoked and acknowledged during a fault."""
+    columns = view.columns
+    ended = columns.complete <= _shows_until(view, window)
+    return columns.ok & (columns.invoke >= window.start_ns) & ended
 
 
 def _shows_until(view: View, window: Window) -> int:
-    """Return until when a fault shows: a restart is only a moment, and all that follows counts."""
+    """Return the end of a fault's effects; for a momentary fault, the end of the load."""
     return max(window.end_ns, view.history.load_end_ns) if window.fault.momentary else window.end_ns
 
 
 def _was_felt(view: View, fault: FaultRecord) -> bool:
-    """Return whether operations failed, or were sent again, while nothing was acknowledged.
+    """Return whether any operation failed or was retried during the fault.
 
-    Then the outage shows the fault, and what was acknowledged before can still be read back.
+    Even if nothing was acknowledged meanwhile, the outage is then evidence of the fault, and writes
+    acknowledged before it can still be read back.
     """
-    loaded = view.columns
-    window = next(each for each in view.faults if each.fault is fault)
-    under_way = loaded.invoke <= _shows_until(view, window)
-    met = (
-        loaded.operations[each]
-        for each in np.flatnonzero(under_way & (loaded.complete >= window.start_ns))
+    columns = view.columns
+    window = next(candidate for candidate in view.faults if candidate.fault is fault)
+    invoked = columns.invoke <= _shows_until(view, window)
+    overlapping = (
+        columns.operations[index]
+        for index in np.flatnonzero(invoked & (columns.complete >= window.start_ns))
     )
     return any(
-        each.attempts > 1
-        or (each.outcome is not Outcome.OK and each.error not in _SERVED_ALL_THE_SAME)
-        for each in met
+        op.attempts > 1 or (op.outcome is not Outcome.OK and op.error not in _SERVED_ALL_THE_SAME)
+        for op in overlapping
     )
 
 
@@ -170,19 +172,20 @@ def inconclusive(view: View) -> list[str]:
 
 
 def unserved(view: View) -> str | None:
-    """Return why the load shows nothing, None if enough of it was acknowledged.
+    """Return why too little of the load was acknowledged for a verdict; None if enough was.
 
-    Enough is half of what no fault affected. Warm-up and final reads do not count, since the
-    scenario asks about the load. Call through ``View.once``.
+    The acknowledged operations must be at least as many as the failures outside any fault. Warm-up
+    and final reads do not count, since the scenario asks about the load. Call through
+    ``View.once``.
     """
-    loaded = view.columns
-    acknowledged = int(np.count_nonzero(loaded.measured & loaded.ok))
+    columns = view.columns
+    acknowledged = int(np.count_nonzero(columns.measured & columns.ok))
     if not acknowledged:
         return "no operation of the load was acknowledged"
-    failed = loaded.measured & ~loaded.ok
+    failed = columns.measured & ~columns.ok
     for window in view.faults:
-        failed &= (loaded.intended > window.end_ns) | (loaded.complete < window.start_ns)
-    errors = (loaded.operations[index].error for index in np.flatnonzero(failed))
+        failed &= (columns.intended > window.end_ns) | (columns.complete < window.start_ns)
+    errors = (columns.operations[index].error for index in np.flatnonzero(failed))
     unexplained = sum(error not in _SERVED_ALL_THE_SAME for error in errors)
     if unexplained <= acknowledged:
         return None
@@ -193,7 +196,7 @@ def unserved(view: View) -> str | None:
 
 
 def conclude_file(finding: Finding, doubts: Sequence[str]) -> Finding:
-    """Return the final finding on a file, where any acknowledged operation counts as load.
+    """Finalise the finding for an external history, where every acknowledged operation is load.
 
     ``doubts`` are further reasons against a pass.
     """
@@ -207,7 +210,7 @@ def conclude_file(finding: Finding, doubts: Sequence[str]) -> Finding:
 def _weigh(finding: Finding, doubts: Sequence[str]) -> Finding:
     """Return the finding with ``doubts`` in its notes: any of them turns VALID into UNKNOWN.
 
-    A violation stays one, since it was seen.
+    VIOLATED stays unchanged, since the violation was observed.
     """
     finding.coverage.notes += doubts
     if finding.verdict is Verdict.UNKNOWN:

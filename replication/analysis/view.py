@@ -30,12 +30,12 @@ NEVER = np.iinfo(np.int64).max  # completion of an unfinished operation
 _OUTCOME_CODES = {Outcome.OK: OK, Outcome.FAIL: FAIL, Outcome.UNKNOWN: UNKNOWN}
 
 
-# Sorts operations by their beginning.
+# Sort key: invocation time.
 begun: Callable[[Operation], tuple[int, int]] = attrgetter("invoke_ns", "index")
 
 
 def ended(operation: Operation) -> tuple[int, int]:
-    """Sort by the end."""
+    """Sort key: completion time."""
     return end_ns(operation), operation.index
 
 
@@ -61,9 +61,11 @@ class Columns:
     clients: list[str]
 
     def of(self, clients: Iterable[str]) -> Mask:
-        """Return which operations are of these clients."""
-        chosen = set(clients)
-        return np.array([each in chosen for each in self.clients], dtype=np.bool_)[self.client]
+        """Return a mask of the operations of these clients."""
+        selected = set(clients)
+        return np.array([client in selected for client in self.clients], dtype=np.bool_)[
+            self.client
+        ]
 
 
 @dataclass(frozen=True, slots=True)
@@ -75,32 +77,32 @@ class Window:
     end_ns: int
 
     def meets(self, start_ns: int, end_ns: int) -> bool:
-        """Return whether the fault was in force at any time between the two moments."""
+        """Return whether the fault was active at any time in the closed interval."""
         return self.start_ns <= end_ns and start_ns <= self.end_ns
 
 
 class View:
-    """What checks need to know of a history. Do not change it after it was made."""
+    """A history with its indexes and cached results. Treat it as immutable."""
 
     def __init__(self, history: History) -> None:
         self.history = history
         self.operations = sorted(history.operations, key=begun)
-        self.events = sorted(history.events, key=lambda each: each.time_ns)
+        self.events = sorted(history.events, key=lambda event: event.time_ns)
         self.faults = [
-            Window(each, each.injected_ns, self.healed_ns(each))
-            for each in history.faults
-            if each.injected_ns is not None
+            Window(fault, fault.injected_ns, self.healed_ns(fault))
+            for fault in history.faults
+            if fault.injected_ns is not None
         ]
-        self.faults.sort(key=lambda each: each.start_ns)
+        self.faults.sort(key=lambda window: window.start_ns)
         changes = ("join", "leave", "replace")
-        self.member_changes = [each for each in self.faults if each.fault.kind in changes]
+        self.member_changes = [window for window in self.faults if window.fault.kind in changes]
         self.writes: dict[str, Operation] = {}  # by write id
-        self.by_index = {each.index: each for each in history.operations}
+        self.by_index = {op.index: op for op in history.operations}
         self.by_key: dict[str, list[Operation]] = {}
         self.first_seen_ns: dict[str, int] = {}  # by write id: end of its first read
-        self.tally = Counter((each.kind, each.outcome) for each in history.operations)
-        self.final_reads: dict[str, list[Operation]] = {}  # ok ones, by key
-        self.held: dict[str, list[ReplicaContents]] = {}  # by key: what owners had at the end
+        self.tally = Counter((op.kind, op.outcome) for op in history.operations)
+        self.final_reads: dict[str, list[Operation]] = {}  # successful final reads, by key
+        self.held: dict[str, list[ReplicaContents]] = {}  # owners' final contents, by key
         self.problems: list[str] = []  # reasons to doubt the history itself
         self._told: dict[str, list[NodeEvent]] = {}
         self._finals: dict[str, list[SeenVersion] | None] = {}
@@ -146,12 +148,14 @@ class View:
         return self._told.get(name, [])
 
     def healed_ns(self, fault: FaultRecord) -> int:
-        """Return when a fault was healed, at the latest with all others."""
+        """Return when a fault was healed; by default at the final heal of all faults."""
         return self.history.heal_ns if fault.healed_ns is None else fault.healed_ns
 
     def sources(self, versions: Iterable[SeenVersion]) -> list[Operation]:
-        """Return the writes of these versions, as far as they are known."""
-        return [self.writes[each.write_id] for each in versions if each.write_id in self.writes]
+        """Return the writes that created these versions, skipping unknown write ids."""
+        return [
+            self.writes[version.write_id] for version in versions if version.write_id in self.writes
+        ]
 
     def effective_end_ns(self, write_id: str) -> int | None:
         """Return when the write had taken effect at the latest; None if unknown.
@@ -170,34 +174,36 @@ class View:
         return write.complete_ns if seen is None else min(seen, write.complete_ns)
 
     def final_versions(self, key: str) -> list[SeenVersion] | None:
-        """Return every version of ``key`` that can still be read, None if nobody looked.
+        """Return the versions of ``key`` readable at the end; None if it was not inspected.
 
-        With one order per key, the cluster's answer to the final read is the truth, unless it may
-        come from a node that lags: then it is what the owners had in the end. Without one order a
-        version that only one owner has can still be read and repaired, so it counts too.
+        With a total order per key, the final read is authoritative, unless it may come from a
+        lagging node: then the owners' final contents are. Without a total order, a version that
+        only one owner has can still be read and repaired, so it counts too.
         """
         if key not in self._finals:
             self._finals[key] = self._final_versions(key)
         return self._finals[key]
 
     def _final_versions(self, key: str) -> list[SeenVersion] | None:
-        reads, held = self.final_reads.get(key), self.held.get(key)
-        if not reads and not held:
+        reads, replicas = self.final_reads.get(key), self.held.get(key)
+        if not reads and not replicas:
             return None
         promises = self.history.promises
-        lags = promises.one_order and not promises.fresh and bool(held)
-        found = [version for read in reads or () for version in read.seen if not lags]
+        lags = promises.one_order and not promises.fresh and bool(replicas)
+        observed = [version for read in reads or () for version in read.seen if not lags]
         if lags or not reads or not promises.one_order:
-            found += [version for contents in held or () for version in contents.versions]
+            observed += [version for contents in replicas or () for version in contents.versions]
         versions: dict[str, SeenVersion] = {}
-        for version in found:
+        for version in observed:
             versions.setdefault(version.write_id, version)
         return list(versions.values())
 
     @cached_property
     def final_ids(self) -> set[str]:
         """The ids of all writes that can still be read, of any key."""
-        return {each.write_id for key in self.by_key for each in self.final_versions(key) or ()}
+        return {
+            version.write_id for key in self.by_key for version in self.final_versions(key) or ()
+        }
 
     def _due_times(self, operations: Iterable[Operation]) -> Iterator[int]:
         """Yield when each operation was due, charging the latency of a read to its dependent write.
@@ -219,25 +225,27 @@ class View:
 
     @cached_property
     def columns(self) -> Columns:
-        loaded = [op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload]
+        operations = [
+            op for op in self.operations if op.phase is not Phase.FINAL and not op.is_preload
+        ]
         clients: dict[str, int] = {}
-        for each in loaded:
-            clients.setdefault(each.client, len(clients))
+        for op in operations:
+            clients.setdefault(op.client, len(clients))
 
         def column(values: Iterable[int]) -> Times:
-            return np.fromiter(values, dtype=np.int64, count=len(loaded))
+            return np.fromiter(values, dtype=np.int64, count=len(operations))
 
-        outcome = column(_OUTCOME_CODES[each.outcome] for each in loaded).astype(np.int8)
+        outcome = column(_OUTCOME_CODES[op.outcome] for op in operations).astype(np.int8)
         return Columns(
-            intended=column(self._due_times(loaded)),
-            invoke=column(each.invoke_ns for each in loaded),
-            complete=column(end_ns(each) for each in loaded),
+            intended=column(self._due_times(operations)),
+            invoke=column(op.invoke_ns for op in operations),
+            complete=column(end_ns(op) for op in operations),
             outcome=outcome,
             ok=outcome == OK,
-            write=column(each.kind.is_write for each in loaded).astype(np.bool_),
-            measured=column(each.phase is Phase.LOAD for each in loaded).astype(np.bool_),
-            redirects=column(each.redirects for each in loaded),
-            client=column(clients[each.client] for each in loaded),
-            operations=loaded,
+            write=column(op.kind.is_write for op in operations).astype(np.bool_),
+            measured=column(op.phase is Phase.LOAD for op in operations).astype(np.bool_),
+            redirects=column(op.redirects for op in operations),
+            client=column(clients[op.client] for op in operations),
+            operations=operations,
             clients=list(clients),
         )

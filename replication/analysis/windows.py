@@ -2,7 +2,7 @@
 
 A request belongs to the window in which it was due. *During* is from the injection of a fault until
 it is healed. *Before* and *after* are the adjacent intervals without any fault, so overlapping
-faults share them. Fault 0 stands for all faults together: before the first, during any, and after
+faults share them. Fault 0 denotes all faults together: before the first, during any, and after
 the last. A request that is in flight at the injection is left out of *before*, the baseline.
 
 A request that a crash, pause or partition blocks may still succeed within its timeout, after the
@@ -43,7 +43,7 @@ Groups = dict[str, list[str]]  # clients by the name of their group
 class _Fault:
     number: int
     interval: Interval
-    blocks: bool  # it stops nodes or cuts links, so requests may wait for its end
+    blocks: bool  # it stops or partitions nodes, so requests may wait for its end
     sides: Groups
 
 
@@ -61,12 +61,12 @@ def fault_windows(view: View) -> list[WindowMetrics]:
     partitions = [fault.sides for fault in faults if fault.sides]
     # Sides are comparable across faults only if every partition divides the clients alike.
     common = partitions[0] if partitions and all(s == partitions[0] for s in partitions) else {}
-    found = list(recorder.windows(0, [quiet[0]], busy, [quiet[-1]], common))
+    metrics = list(recorder.windows(0, [quiet[0]], busy, [quiet[-1]], common))
     for fault in faults:
         index = next(i for i, (_, end_ns) in enumerate(busy) if fault.interval[1] <= end_ns)
         before, after = [quiet[index]], [quiet[index + 1]]
-        found += recorder.windows(fault.number, before, [fault.interval], after, fault.sides)
-    return found
+        metrics += recorder.windows(fault.number, before, [fault.interval], after, fault.sides)
+    return metrics
 
 
 def _faults(view: View) -> list[_Fault]:
@@ -186,8 +186,8 @@ class _Recorder:
 
     def _mask(self, operations: Iterable[Operation]) -> Mask:
         indexes = {operation.index for operation in operations}
-        every = self._requests.operations
-        return np.fromiter((op.index in indexes for op in every), np.bool_, len(every))
+        requests = self._requests.operations
+        return np.fromiter((op.index in indexes for op in requests), np.bool_, len(requests))
 
 
 def _count(mask: Mask) -> int:

@@ -1,6 +1,6 @@
-"""Phrases for witnesses and causes: moments, writes and nodes.
+"""Shared phrases for witnesses and causes: times, writes and nodes.
 
-A phrase that two checks need belongs here. Moments are seconds after the load began, as in scenario
+A phrase that two checks need belongs here. Times are seconds after the load began, as in scenario
 files and in the report.
 """
 
@@ -47,33 +47,37 @@ def write(view: View, write_id: str | None) -> str:
 
 
 def made(view: View, operation: Operation) -> str:
-    """Return a write with its client, whom most write ids name by themselves."""
-    what = write(view, operation.write_id)
-    return what if what.startswith(f"{operation.client}:") else f"{operation.client}'s {what}"
+    """Describe a write, naming its client unless the write id already does."""
+    description = write(view, operation.write_id)
+    return (
+        description
+        if description.startswith(f"{operation.client}:")
+        else f"{operation.client}'s {description}"
+    )
 
 
 def versions(view: View, seen: Iterable[SeenVersion]) -> str:
-    return listed([write(view, each.write_id) for each in seen])
+    return listed([write(view, version.write_id) for version in seen])
 
 
 def effect(view: View, operation: Operation) -> str:
-    """Return how an operation proves that its version was there: acknowledged, or read."""
+    """Describe the evidence that a version existed: its acknowledgement, or a read of it."""
     how = f"read by {operation.client}" if operation.kind is OperationKind.GET else "acknowledged"
     return f"{how}{served(operation)} at {end(view, operation)}"
 
 
 def told(view: View, operation: Operation) -> str:
-    """Return "c2:9 (put 'v9') of k at 1.203 s", or what was read and when."""
+    """Describe an operation: "c2:9 (put 'v9') of k at 1.203 s", or a read's result and time."""
     if operation.kind is OperationKind.GET:
-        what = versions(view, operation.seen) if operation.seen else "nothing"
-        did = f"{operation.client} read {what} of"
+        result = versions(view, operation.seen) if operation.seen else "nothing"
+        action = f"{operation.client} read {result} of"
     else:
-        did = f"{made(view, operation)} of"
-    return f"{did} {operation.key}{served(operation)} at {end(view, operation)}"
+        action = f"{made(view, operation)} of"
+    return f"{action} {operation.key}{served(operation)} at {end(view, operation)}"
 
 
 def end(view: View, operation: Operation) -> str:
-    """Return the moment at which it ended, or began if it never did."""
+    """Format an operation's completion time, or its invocation time if it never completed."""
     return moment(view, operation.complete_ns or operation.invoke_ns)
 
 
@@ -94,23 +98,23 @@ def witness(
     text: str, shown: Iterable[Operation], at: Operation, at_ns: int | None = None
 ) -> Witness:
     """Return a witness on the key of ``at`` with the operations that prove it, in order of time."""
-    ordered = sorted({each.index: each for each in shown}.values(), key=begun)
+    ordered = sorted({op.index: op for op in shown}.values(), key=begun)
     moment_ns = at.complete_ns if at_ns is None else at_ns
-    return Witness(text, at.key, [each.index for each in ordered], moment_ns)
+    return Witness(text, at.key, [op.index for op in ordered], moment_ns)
 
 
 def missed(view: View, read: Operation, why: str, shown: Iterable[Operation]) -> Witness:
-    """Tell of a read that lacked a write, and why it had to see it."""
-    got = f"got {versions(view, read.seen)}" if read.seen else "found nothing"
+    """Return the witness for a read that missed a write; ``why`` says why it had to see it."""
+    result = f"got {versions(view, read.seen)}" if read.seen else "found nothing"
     text = (
         f"{read.client} began to read {read.key}{served(read)} at {moment(view, read.invoke_ns)} "
-        f"and {got}, although {why}."
+        f"and {result}, although {why}."
     )
     return witness(text, [*shown, read], read, read.invoke_ns)
 
 
 def fault_on(view: View, node: str, window: Window) -> str | None:
-    """Return what a fault did to ``node``, None if it did nothing to it."""
+    """Describe the effect of a fault on ``node``; None if the node was not affected."""
     fault = window.fault
     start, end = moment(view, window.start_ns), moment(view, window.end_ns)
     if node in fault.nodes:

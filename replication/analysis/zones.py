@@ -18,7 +18,7 @@ The initial value is a cluster whose write completed before everything. A write 
 outcome never completes. Unread, it excludes nothing and can be left out; if it was read, its first
 read bounds it.
 
-``contradictions`` judges a history as columns, a million operations in a fraction of a second. A
+``contradictions`` checks a history as columns, a million operations in a fraction of a second. A
 row is an acknowledged read, or a write that may have happened. Rows, keys and values are numbered,
 and each value belongs to one write, so a read shows which write it saw.
 """
@@ -74,16 +74,16 @@ def exclusions(clusters: Clusters) -> Ints:
         before = np.searchsorted(starts, last[backward], side="left") - 1
         inside = (before >= 0) & (furthest[before] > first[backward])
         pairs.append(np.stack((forward[holder[before[inside]]], backward[inside]), axis=1))
-    found: Ints = np.concatenate(pairs)
-    return found
+    result: Ints = np.concatenate(pairs)
+    return result
 
 
 @dataclass(slots=True)
 class RegisterColumns:
-    """One row per operation, all numbers; the caller knows their names."""
+    """One row per operation. Keys and values are numbered; the caller keeps their names."""
 
     key: Ints  # from 0
-    value: Ints  # that was written, or read; INITIAL_VALUE for reads only
+    value: Ints  # the value written or read; INITIAL_VALUE for reads only
     write: Mask
     invoke: Ints
     complete: Ints  # NEVER for a write with an unknown outcome
@@ -98,12 +98,12 @@ class RegisterColumns:
 
 @dataclass(slots=True)
 class Contradictions:
-    """What a single copy never does, as rows."""
+    """Linearizability violations, as row numbers."""
 
     nowhere: Ints  # reads of a value that was never written to their key
     early: Ints  # reads that ended before their write began
     exclusive: Ints  # pairs of values that exclude each other: (n, 4) rows, two of each value
-    repeated: Ints  # writes of a value that was written before, which cannot be judged
+    repeated: Ints  # writes of a duplicate value, which cannot be checked
 
     @property
     def rows(self) -> list[list[int]]:
@@ -129,10 +129,10 @@ def contradictions(columns: RegisterColumns) -> Contradictions:
     early = wrote & ~foreign
     early[early] = columns.complete[read_rows[early]] < columns.invoke[source[early]]
 
-    judged = np.ones(len(columns.key), dtype=np.bool_)
-    judged[read_rows[nowhere | early]] = False
-    judged[repeated] = False
-    rows = np.flatnonzero(judged)
+    checked = np.ones(len(columns.key), dtype=np.bool_)
+    checked[read_rows[nowhere | early]] = False
+    checked[repeated] = False
+    rows = np.flatnonzero(checked)
     # The clusters: the values, then the initial value of each key.
     number = np.where(
         columns.value[rows] == INITIAL_VALUE, values + columns.key[rows], columns.value[rows]
@@ -150,7 +150,9 @@ def contradictions(columns: RegisterColumns) -> Contradictions:
     clusters.first[used >= values] = BEFORE_ALL
     pairs = exclusions(clusters)
     ends = _rows_at_the_ends(clusters, cluster, invoke, complete, np.unique(pairs))
-    exclusive = [[int(rows[row]) for each in pair for row in ends[each]] for pair in pairs.tolist()]
+    exclusive = [
+        [int(rows[row]) for member in pair for row in ends[member]] for pair in pairs.tolist()
+    ]
     return Contradictions(
         read_rows[nowhere],
         read_rows[early],
@@ -163,14 +165,16 @@ def _rows_at_the_ends(
     clusters: Clusters, cluster: Ints, invoke: Ints, complete: Ints, wanted: Ints
 ) -> dict[int, tuple[int, int]]:
     """Return for each wanted cluster the row that ended first and the row that began last."""
-    found: dict[int, tuple[int, int]] = {}
+    ends: dict[int, tuple[int, int]] = {}
     if len(wanted) == 0:
-        return found
+        return ends
     order = np.argsort(cluster, kind="stable")
     bounds = np.searchsorted(cluster[order], np.stack((wanted, wanted + 1)))
-    for each, start, end in zip(wanted.tolist(), *bounds.tolist(), strict=True):
-        mine = order[start:end]
-        last = int(mine[np.argmax(invoke[mine])])
-        first = last if clusters.first[each] == BEFORE_ALL else int(mine[np.argmin(complete[mine])])
-        found[each] = first, last
-    return found
+    for number, start, end in zip(wanted.tolist(), *bounds.tolist(), strict=True):
+        rows = order[start:end]
+        last = int(rows[np.argmax(invoke[rows])])
+        first = (
+            last if clusters.first[number] == BEFORE_ALL else int(rows[np.argmin(complete[rows])])
+        )
+        ends[number] = first, last
+    return ends

@@ -1,11 +1,11 @@
-"""The table of all checks, and the ladder of consistency that they form.
+"""The table of all checks, and the hierarchy ("ladder") of consistency models that they form.
 
-From the bottom: replicas that become equal, the four session guarantees, causal, sequential,
-linearizable. Each rung implies the lower ones about reads (Viotti and Vukolic 2016, figure 1), and
-``keep_ladder`` sees to it that no check passes where a weaker one fails.
+From weakest to strongest: convergence, the four session guarantees, causal, sequential,
+linearizable. Each model implies the weaker ones about reads (Viotti and Vukolic 2016, figure 1),
+and ``keep_ladder`` ensures that no check passes where a weaker one fails.
 
-There is a file for each kind of check. It ends with its ``Check``: name, title, what a violation
-shows, and its source.
+Each kind of check has a module, which ends with its ``Check``: name, title, a description of its
+violations, and its source.
 """
 
 from collections.abc import Mapping
@@ -55,13 +55,14 @@ _RUNGS = (
 def keep_ladder(findings: Mapping[str, Finding]) -> None:
     """Turn a pass into UNKNOWN where a weaker check found a violation.
 
-    Linearizable and sequential ask for any order of registers. The weaker checks also know how the
-    store decides between two values: by its one order, by what a writer had read, or by timestamps.
+    The linearizability and sequential checks accept any valid order of register operations. The
+    weaker checks also know how the store chooses between two values: by its total order, by causal
+    context, or by timestamps.
     """
     broken: Finding | None = None
     for _, _, checks in _RUNGS[1:]:
-        found = [findings[each.name] for each in checks if each.name in findings]
-        for finding in found:
+        results = [findings[check.name] for check in checks if check.name in findings]
+        for finding in results:
             if broken is not None and finding.verdict is Verdict.VALID:
                 finding.verdict = Verdict.UNKNOWN
                 finding.reason = (
@@ -69,18 +70,18 @@ def keep_ladder(findings: Mapping[str, Finding]) -> None:
                     f"values: see {broken.title!r}"
                 )
                 finding.coverage.notes.append(finding.reason)
-        broken = next((each for each in found if each.verdict is Verdict.VIOLATED), broken)
+        broken = next((result for result in results if result.verdict is Verdict.VIOLATED), broken)
 
 
 def ladder(findings: Mapping[str, Finding]) -> Ladder:
-    """Return the rungs, lowest first: the strongest that held, and the first that was violated."""
-    found = Ladder()
+    """Return the verdict of each model, weakest first, the strongest valid and first violated."""
+    result = Ladder()
     for name, title, checks in _RUNGS:
-        judged = [findings[each.name].verdict for each in checks if each.name in findings]
-        if judged:
-            found.rungs.append(Rung(name, title, combine(judged)))
-    held = [each.title for each in found.rungs if each.verdict is Verdict.VALID]
-    broke = [each.title for each in found.rungs if each.verdict is Verdict.VIOLATED]
-    found.strongest = held[-1] if held else None
-    found.broke = broke[0] if broke else None
-    return found
+        verdicts = [findings[check.name].verdict for check in checks if check.name in findings]
+        if verdicts:
+            result.rungs.append(Rung(name, title, combine(verdicts)))
+    valid = [rung.title for rung in result.rungs if rung.verdict is Verdict.VALID]
+    violated = [rung.title for rung in result.rungs if rung.verdict is Verdict.VIOLATED]
+    result.strongest = valid[-1] if valid else None
+    result.broke = violated[0] if violated else None
+    return result

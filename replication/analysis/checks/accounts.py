@@ -1,7 +1,7 @@
-"""What people would notice: money that is gone, half an order, nobody on call.
+"""Application invariants: a constant total balance, complete orders, and one doctor on call.
 
-Each is a rule over several keys that every transaction keeps. Whoever reads them all at one moment
-finds it kept; the first read that doesn't is the witness.
+Each invariant spans several keys, and every transaction preserves it. A snapshot read of all those
+keys must satisfy it; the first read that does not is the witness.
 """
 
 from collections.abc import Callable, Sequence
@@ -19,26 +19,30 @@ from replication.plan.transfers import BALANCE, balance
 
 
 def looks(view: View, keys: int) -> list[list[Operation]]:
-    """Return the transactions that have read so many keys, as far as they read."""
+    """Return the successful reads of each transaction that read exactly ``keys`` keys."""
     reads = [
-        [each for each in one if not each.kind.is_write and each.outcome is Outcome.OK]
-        for one in view.once(transactions)
+        [
+            operation
+            for operation in transaction
+            if not operation.kind.is_write and operation.outcome is Outcome.OK
+        ]
+        for transaction in view.once(transactions)
     ]
-    return [one for one in reads if len(one) == keys]
+    return [group for group in reads if len(group) == keys]
 
 
 def live(versions: Sequence[SeenVersion]) -> list[str]:
-    """Return the values that there are; an application takes the first."""
-    return [each.value or "" for each in versions if not each.tombstone]
+    """Return the values of the versions that are not tombstones; an application uses the first."""
+    return [version.value or "" for version in versions if not version.tombstone]
 
 
 def at_end(view: View) -> dict[str, list[str] | None]:
-    """Return the values that each key has at the end, None where nobody could look."""
-    # Replicas tell whose version they hold, and not its value.
-    found = {key: view.final_versions(key) for key in view.by_key}
+    """Return the final values of each key, None for a key that could not be read."""
+    # Replicas report the write id of a version, not its value.
+    finals = {key: view.final_versions(key) for key in view.by_key}
     return {
-        key: None if each is None else [write.value or "" for write in view.sources(each)]
-        for key, each in found.items()
+        key: None if versions is None else [write.value or "" for write in view.sources(versions)]
+        for key, versions in finals.items()
     }
 
 
@@ -49,7 +53,7 @@ def _finding(
     judged: int,
     wrong: Sequence[tuple[Operation, str]],
 ) -> Finding:
-    """Return the finding; each of ``wrong`` is the first read of a look, and what it found."""
+    """Return the finding; ``wrong`` has each violating transaction's first read and its result."""
     witnesses = [
         Witness(
             f"{read.client} looked at {words.moment(view, read.invoke_ns)} and found {text}.",
@@ -74,19 +78,19 @@ def _finding(
 
 def _money(view: View) -> Finding:
     expected = len(view.by_key) * BALANCE
-    found = looks(view, len(view.by_key))
-    sums = [(one[0], sum(balance(live(each.seen)) for each in one)) for one in found]
+    snapshots = looks(view, len(view.by_key))
+    sums = [(reads[0], sum(balance(live(read.seen)) for read in reads)) for reads in snapshots]
     wrong = [(read, f"{total:,} in all accounts") for read, total in sums if total != expected]
     summary = f"{len(wrong):,} of {plural(len(sums), 'sum')} of all accounts were not {expected:,}"
     finding = _finding(view, MONEY, summary, len(sums), wrong)
     finding.counts = {"wrong_sums": len(wrong)}
     accounts = at_end(view).values()
-    if any(each is None for each in accounts):
+    if any(values is None for values in accounts):
         finding.reason = "some accounts could not be read at the end"
         finding.coverage.notes.append(finding.reason)
         finding.verdict = Verdict.VIOLATED if wrong else Verdict.UNKNOWN
         return finding
-    left = finding.counts["left"] = sum(balance(each or ()) for each in accounts)
+    left = finding.counts["left"] = sum(balance(values or ()) for values in accounts)
     finding.summary = f"{left:,} of {expected:,} are there at the end; {summary}"
     if left != expected:
         finding.verdict = Verdict.VIOLATED
@@ -96,18 +100,18 @@ def _money(view: View) -> Finding:
 
 def _orders(view: View) -> Finding:
     pairs = looks(view, 2)
-    halves = [one[0] for one in pairs if not _is_whole(view, one)]
-    wrong = [(each, "an order without its items, or with those of another") for each in halves]
+    halves = [pair[0] for pair in pairs if not _is_whole(view, pair)]
+    wrong = [(read, "an order without its items, or with those of another") for read in halves]
     summary = f"{len(wrong):,} of {plural(len(pairs), 'look')} found half an order"
     return _finding(view, ORDERS, summary, len(pairs), wrong)
 
 
 def _is_whole(view: View, pair: Sequence[Operation]) -> bool:
-    """Return whether one transaction has written what both reads found."""
+    """Return whether both reads returned writes of the same transaction."""
     writers = {
-        view.writes[each.write_id].transaction if each.write_id in view.writes else None
+        view.writes[version.write_id].transaction if version.write_id in view.writes else None
         for read in pair
-        for each in read.live[:1] or [SeenVersion("")]
+        for version in read.live[:1] or [SeenVersion("")]
     }
     return len(writers) == 1
 
@@ -115,9 +119,9 @@ def _is_whole(view: View, pair: Sequence[Operation]) -> bool:
 def _on_call(view: View) -> Finding:
     pairs = looks(view, 2)
     wrong = [
-        (one[0], f"neither {one[0].key} nor {one[1].key} on call")
-        for one in pairs
-        if not any(is_on_call(live(each.seen)) for each in one)
+        (pair[0], f"neither {pair[0].key} nor {pair[1].key} on call")
+        for pair in pairs
+        if not any(is_on_call(live(read.seen)) for read in pair)
     ]
     summary = f"{len(wrong):,} of {plural(len(pairs), 'look')} found nobody on call"
     return _finding(view, ON_CALL, summary, len(pairs), wrong)

@@ -1,26 +1,26 @@
-"""Concurrent writes are kept: no acknowledged write vanishes in a conflict.
+"""Concurrent writes are kept: no acknowledged write is lost in a conflict.
 
-An acknowledged write **vanished** if it is not among the final versions of its key, and no writer
-who had seen it replaced it. Which writes can vanish depends on the promises of a store:
+An acknowledged write **vanished** if it is not among the final versions of its key, and no write
+that had seen it replaced it. Which writes can vanish depends on the store's guarantees:
 
-- If writers build on what they have read (counters, sets, lists, compare-and-set), every store is
-  judged alike. An addition survives in what was built on it. If a later writer erased it without
-  having read it, that is the classical lost update.
-- If siblings are kept, a write stays next to those that its writer had not read, so none may
+- In read-modify-write workloads (counters, sets, lists, compare-and-set), every store is checked
+  alike. An addition survives in the writes derived from it. If a later writer erased it without
+  having read it, that is the classic lost update.
+- If siblings are kept, a write is stored next to those that its writer had not read, so none may
   vanish.
-- If a clock decides between blind puts, a write vanished if the clock dropped it for one that was
-  concurrent, on the other side of a partition, or earlier. A put that simply came later replaces
-  what it finds.
-- With one order per key, a later blind put always replaces what it finds, as the API says. So
-  nothing can vanish, and there is nothing to count.
+- If last-write-wins decides between blind puts, a write vanished if it was discarded for one that
+  was concurrent, on the other side of a partition, or earlier. A put that simply came later is an
+  ordinary overwrite.
+- With a total order per key, a later blind put always overwrites, as the API specifies. So nothing
+  can vanish, and there is nothing to count.
 
-Siblings promise that nothing vanishes. So does one order if every write is a compare-and-set.
-``analysis.losses`` classifies these writes as lost writes, lost updates or discarded by
-last-write-wins.
+Stores that keep siblings guarantee that nothing vanishes. So do stores with a total order, if every
+write is a compare-and-set. ``analysis.losses`` classifies vanished writes as lost writes, lost
+updates or discarded by last-write-wins.
 
-A delete counts like a put, unless nothing is left of the key or it was purged: then it has worked.
-It has not if a version that it had read is back. A write that was lost with a leader was not lost
-in a conflict (``durability``).
+A delete counts like a put, except that it succeeded if the key ends empty or its tombstone was
+purged. It did not succeed if a version that it had read is back. A write lost in a failover was not
+lost in a conflict (``durability``).
 """
 
 from itertools import pairwise
@@ -54,16 +54,16 @@ def look(view: View) -> Finding:
         Verdict.VIOLATED if gone else Verdict.VALID,
         f"{len(gone):,} of {plural(acknowledged, 'acknowledged write')} vanished",
         coverage(view, reads=False, judged=acknowledged),
-        [_witness(view, each) for each in gone[:WITNESSES_MAX]],
+        [_witness(view, write) for write in gone[:WITNESSES_MAX]],
         len(gone),
         promises_durability(view)
         and (promises.keeps_siblings or (promises.one_order and elements.only_swaps(view))),
         {"vanished": len(gone)},
     )
     looked_at_all = all(
-        view.final_versions(each.key) is not None
-        for each in view.writes.values()
-        if each.outcome is Outcome.OK
+        view.final_versions(write.key) is not None
+        for write in view.writes.values()
+        if write.outcome is Outcome.OK
     )
     if not gone and (view.history.interrupted or not looked_at_all):
         finding.verdict = Verdict.UNKNOWN
@@ -73,7 +73,7 @@ def look(view: View) -> Finding:
 
 
 def can_vanish(view: View) -> bool:
-    """Return whether a write can vanish: not if every put replaces what it finds."""
+    """Return whether a write can vanish, which it cannot if every put overwrites by design."""
     return view.once(reads_show_writes) and (
         not view.history.promises.one_order or _built_on_reads(view)
     )
@@ -84,24 +84,24 @@ def _built_on_reads(view: View) -> bool:
 
 
 def is_read_modify_write(view: View) -> bool:
-    """Return whether a write contains what its writer had read, and something new."""
+    """Return whether each write extends the value that its writer had read."""
     return elements.applies(view) or elements.counts(view)
 
 
 def clock_decides(view: View) -> bool:
-    """Return whether the newer of two blind puts replaces the other."""
+    """Return whether the later of two blind puts overwrites the other."""
     return not view.history.promises.keeps_siblings and not _built_on_reads(view)
 
 
 def built_upon(view: View, kept: set[str]) -> set[str]:
-    """Return the writes that survive in those that were ``kept``."""
-    bases, found, waiting = view.once(replaced), set[str](), [*kept]
-    while waiting:
-        for each in bases.get(waiting.pop(), ()):
-            if each not in found:
-                found.add(each)
-                waiting.append(each)
-    return found
+    """Return the writes from which the ``kept`` writes are derived, transitively."""
+    bases, ancestors, pending = view.once(replaced), set[str](), [*kept]
+    while pending:
+        for base in bases.get(pending.pop(), ()):
+            if base not in ancestors:
+                ancestors.add(base)
+                pending.append(base)
+    return ancestors
 
 
 def vanished(view: View) -> list[Operation]:
@@ -110,30 +110,30 @@ def vanished(view: View) -> list[Operation]:
         return []
     coverers = view.once(covered_by)
     purged = view.once(purged_deletes)
-    found = []
+    writes = []
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
         if finals is None:
             continue
         kept = {version.write_id for version in finals}
-        lives_on = built_upon(view, kept) if is_read_modify_write(view) else coverers
-        found += [
-            each
-            for each in operations
-            if each.outcome is Outcome.OK
-            and each.write_id in view.writes
-            and each.write_id not in kept
-            and each.write_id not in lives_on
-            and not (each.kind is OperationKind.DELETE and not finals)
-            and (each.write_id not in purged or not kept.isdisjoint(each.based_on))
+        superseded = built_upon(view, kept) if is_read_modify_write(view) else coverers
+        writes += [
+            write
+            for write in operations
+            if write.outcome is Outcome.OK
+            and write.write_id in view.writes
+            and write.write_id not in kept
+            and write.write_id not in superseded
+            and not (write.kind is OperationKind.DELETE and not finals)
+            and (write.write_id not in purged or not kept.isdisjoint(write.based_on))
         ]
     if view.history.promises.one_order:
-        # Writes lost with a leader were not lost in a conflict.
-        lost = {each.write_id for each in view.once(lost_writes)}
-        found = [each for each in found if each.write_id not in lost]
+        # Writes lost in a failover were not lost in a conflict.
+        lost = {write.write_id for write in view.once(lost_writes)}
+        writes = [write for write in writes if write.write_id not in lost]
     if clock_decides(view):
-        found = [each for each in found if cause(view, each, _winner(view, each)) != UNREAD]
-    return sorted(found, key=ended)
+        writes = [write for write in writes if cause(view, write, _winner(view, write)) != UNREAD]
+    return sorted(writes, key=ended)
 
 
 def told(view: View, write: Operation) -> VanishedWrite:
@@ -151,8 +151,8 @@ def told(view: View, write: Operation) -> VanishedWrite:
 
 
 def cause(view: View, write: Operation, winner: str | None) -> str:
-    """Return why ``write`` vanished; ``winner`` is in its place."""
-    finals = {each.write_id for each in view.final_versions(write.key) or ()}
+    """Return why ``write`` vanished; ``winner`` is the write that replaced it."""
+    finals = {version.write_id for version in view.final_versions(write.key) or ()}
     if write.kind is OperationKind.DELETE and finals & set(write.based_on):
         return "resurrected delete"  # a version that it had covered is back
     if view.history.promises.keeps_siblings:
@@ -171,30 +171,32 @@ def cause(view: View, write: Operation, winner: str | None) -> str:
 
 def _ties(view: View) -> set[str]:
     """Return the writes that a node dropped for another of the same timestamp."""
-    found: dict[str, bool] = {}
+    tied: dict[str, bool] = {}
     for event in view.told("version_dropped"):
         one, other = (event.fields.get(name) or {} for name in ("dropped", "winner"))
-        stamps = [int(each.get("timestamp_ns") or 0) for each in (one, other)]
+        stamps = [int(version.get("timestamp_ns") or 0) for version in (one, other)]
         if all(stamps):
-            found.setdefault(one["write_id"], stamps[0] == stamps[1])
-    return {write_id for write_id, tie in found.items() if tie}
+            tied.setdefault(one["write_id"], stamps[0] == stamps[1])
+    return {write_id for write_id, tie in tied.items() if tie}
 
 
 def partitioned(view: View, write: Operation, other: Operation) -> bool:
     """Return whether a partition separated the two coordinators during both writes."""
     for window in view.faults:
         one, two = (
-            {number for number, side in enumerate(window.fault.sides) if each.node in side}
-            for each in (write, other)
+            {number for number, side in enumerate(window.fault.sides) if operation.node in side}
+            for operation in (write, other)
         )
-        lasted = all(window.start_ns <= each.invoke_ns <= window.end_ns for each in (write, other))
+        lasted = all(
+            window.start_ns <= operation.invoke_ns <= window.end_ns for operation in (write, other)
+        )
         if lasted and one and two and not one & two:
             return True
     return False
 
 
 def _winner(view: View, write: Operation) -> str | None:
-    """Return the write in its place: as nodes report, else the next one, else the newest left."""
+    """Return the write that replaced ``write``: as reported, else the next, else the newest."""
     dropped = view.once(episodes).dropped.get(write.write_id or "")
     if dropped is not None:
         return dropped
@@ -203,7 +205,7 @@ def _winner(view: View, write: Operation) -> str | None:
     finals = view.final_versions(write.key) or []
     if write.kind is OperationKind.DELETE:
         # If a version that it had deleted is back, that is the winner.
-        finals = [each for each in finals if each.write_id in write.based_on] or finals
+        finals = [version for version in finals if version.write_id in write.based_on] or finals
 
     def rank(version: SeenVersion) -> tuple[int, int, str]:
         source = view.writes.get(version.write_id)
@@ -215,12 +217,14 @@ def _winner(view: View, write: Operation) -> str | None:
 
 def _successors(view: View) -> dict[str | None, str | None]:
     """Return the next acknowledged write of the key for each write id, by log or else by time."""
-    found: dict[str | None, str | None] = {}
+    successors: dict[str | None, str | None] = {}
     for operations in view.by_key.values():
-        writes = [each for each in operations if each.kind.is_write and each.outcome is Outcome.OK]
-        writes.sort(key=lambda each: (each.term or 0, each.log_index or 0, end_ns(each)))
-        found.update((one.write_id, other.write_id) for one, other in pairwise(writes))
-    return found
+        writes = [
+            write for write in operations if write.kind.is_write and write.outcome is Outcome.OK
+        ]
+        writes.sort(key=lambda write: (write.term or 0, write.log_index or 0, end_ns(write)))
+        successors.update((one.write_id, other.write_id) for one, other in pairwise(writes))
+    return successors
 
 
 def _why(view: View, write: Operation, winner: str | None) -> str:
@@ -245,11 +249,11 @@ def _why(view: View, write: Operation, winner: str | None) -> str:
 
 
 def _witness(view: View, write: Operation) -> Witness:
-    found = told(view, write)
-    winner = view.writes.get(found.winner or "")
+    loss = told(view, write)
+    winner = view.writes.get(loss.winner or "")
     text = (
         f"{words.made(view, write)} of {write.key} was "
-        f"{words.effect(view, write)} and vanished: {found.why}."
+        f"{words.effect(view, write)} and vanished: {loss.why}."
     )
     return words.witness(text, [write, winner] if winner else [write], write)
 

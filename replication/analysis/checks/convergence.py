@@ -1,4 +1,4 @@
-"""Converged: after healing, all owners of every key became equal and stayed equal."""
+"""Convergence: after healing, the replicas of every key became equal and stayed equal."""
 
 from replication.analysis import words
 from replication.analysis.findings import Finding, Verdict, Witness
@@ -8,68 +8,70 @@ from replication.analysis.view import View
 from replication.analysis.words import plural
 from replication.history import ContentsSample
 
-ENTRY_BYTES = 200  # beside a value: its key, its names, what its writer had read
+ENTRY_BYTES = 200  # overhead per value: key, ids and causal context
 
 
 def report(view: View) -> ConvergenceReport:
-    """Return when all replicas were equal for good; call through ``View.once``.
+    """Return when the replicas converged; call through ``View.once``.
 
-    It is the time of the first sample after healing from which on none differs, so it may be late
-    by one interval.
+    That is the time of the first sample after healing from which on no sample differs, so it may be
+    late by one sampling interval.
     """
     heal_ns = view.history.heal_ns
-    found = ConvergenceReport(heal_ns, None, None)
-    found.watched = sorted((each.time_ns, len(each.differing)) for each in view.history.samples)
+    result = ConvergenceReport(heal_ns, None, None)
+    result.watched = sorted(
+        (sample.time_ns, len(sample.differing)) for sample in view.history.samples
+    )
     samples = _after_healing(view)
     if samples:
-        found.keys = max(sample.keys for sample in samples)
-        found.differing_at_heal = len(samples[0].differing)
-        found.differing_at_end = sorted(samples[-1].differing)
+        result.keys = max(sample.keys for sample in samples)
+        result.differing_at_heal = len(samples[0].differing)
+        result.differing_at_end = sorted(samples[-1].differing)
     for sample in reversed(samples):
         if sample.differing or sample.unreachable:
             break
-        found.converged_ns, found.after_heal_ns = sample.time_ns, sample.time_ns - heal_ns
-    return found
+        result.converged_ns, result.after_heal_ns = sample.time_ns, sample.time_ns - heal_ns
+    return result
 
 
 def _after_healing(view: View) -> list[ContentsSample]:
-    samples = (each for each in view.history.samples if each.time_ns >= view.history.heal_ns)
-    return sorted(samples, key=lambda each: each.time_ns)
+    samples = (sample for sample in view.history.samples if sample.time_ns >= view.history.heal_ns)
+    return sorted(samples, key=lambda sample: sample.time_ns)
 
 
 def look(view: View) -> Finding:
-    """Return whether the replicas were equal at the end of the run.
+    """Return whether the replicas had converged at the end of the run.
 
-    VIOLATED means: not within the time to settle. A node that could not be asked makes it UNKNOWN,
-    since its contents may be equal. So does a run that ends before all data could have arrived at
-    the speed that the settings allow.
+    VIOLATED means that they did not converge within the settle time. An unreachable node makes the
+    verdict UNKNOWN, since its contents may be equal. So does a run that ends before all data could
+    have been transferred at the configured rate limit.
     """
-    found = view.once(report)
+    convergence = view.once(report)
     samples = _after_healing(view)
     finding = Finding(
         CHECK.name,
         CHECK.title,
         Verdict.UNKNOWN,
         "the replicas were not compared after healing",
-        coverage(view, reads=False, judged=found.keys),
+        coverage(view, reads=False, judged=convergence.keys),
         promised=view.history.promises.converges,
     )
     if not samples:
         return finding
     last = samples[-1]
-    if found.after_heal_ns is not None:
+    if convergence.after_heal_ns is not None:
         finding.verdict = Verdict.VALID
-        first = "when first compared, " if found.converged_ns == samples[0].time_ns else ""
+        first = "when first compared, " if convergence.converged_ns == samples[0].time_ns else ""
         finding.summary = (
-            f"{plural(found.keys, 'key')} equal on all owners {first}"
-            f"{words.duration_ns(found.after_heal_ns)} after healing"
+            f"{plural(convergence.keys, 'key')} equal on all owners {first}"
+            f"{words.duration_ns(convergence.after_heal_ns)} after healing"
         )
     elif last.unreachable:
         finding.summary = f"{words.listed(last.unreachable)} could not be asked at the end"
     else:
         watched_ns, needed_ns = last.time_ns - view.history.heal_ns, _transfer_ns(view)
         finding.summary = (
-            f"{len(last.differing):,} of {plural(found.keys, 'key')} still differed "
+            f"{len(last.differing):,} of {plural(convergence.keys, 'key')} still differed "
             f"{words.duration_ns(watched_ns)} after healing"
         )
         if watched_ns < needed_ns:
@@ -81,29 +83,35 @@ def look(view: View) -> Finding:
         finding.verdict = Verdict.VIOLATED
         finding.violations = len(last.differing)
         finding.witnesses = [
-            _witness(view, key, last.time_ns) for key in found.differing_at_end[:WITNESSES_MAX]
+            _witness(view, key, last.time_ns)
+            for key in convergence.differing_at_end[:WITNESSES_MAX]
         ]
     return finding
 
 
 def _transfer_ns(view: View) -> int:
-    """Return how long a node takes to get all data at the speed that the settings allow."""
+    """Return how long a node takes to receive all data at the configured rate limit."""
     per_s = view.history.promises.bytes_per_s
     if not per_s:
         return 0
-    versions = {each.write_id for held in view.history.contents for each in held.versions}
-    values = (view.writes[each].value or "" for each in versions if each in view.writes)
+    versions = {
+        version.write_id for replica in view.history.contents for version in replica.versions
+    }
+    values = (view.writes[write_id].value or "" for write_id in versions if write_id in view.writes)
     size = ENTRY_BYTES * len(versions) + sum(map(len, values))
     return size * 1_000_000_000 // per_s
 
 
 def _witness(view: View, key: str, at_ns: int) -> Witness:
-    held = [
-        f"{each.node} held " + (words.versions(view, each.versions) if each.versions else "nothing")
-        for each in sorted(view.held.get(key, []), key=lambda each: each.node)
+    contents = [
+        f"{replica.node} held "
+        + (words.versions(view, replica.versions) if replica.versions else "nothing")
+        for replica in sorted(view.held.get(key, []), key=lambda replica: replica.node)
     ]
-    told = "; ".join(held) or "what they held is not recorded"
-    text = f"The replicas of {key} differed at {words.moment(view, at_ns)}. At the end {told}."
+    description = "; ".join(contents) or "what they held is not recorded"
+    text = (
+        f"The replicas of {key} differed at {words.moment(view, at_ns)}. At the end {description}."
+    )
     return Witness(text, key, [], at_ns)
 
 

@@ -1,30 +1,30 @@
-"""Durable: acknowledged writes stay until they are replaced, and failed writes never appear.
+"""Durability: acknowledged writes stay until they are replaced, and failed writes never appear.
 
 **Lost.** Let F be the versions of a key that can still be read after healing: those that the final
-reads returned and, without one order per key, those that any owner still has. An acknowledged write
-w is *lost* if it is not in F and no write can have replaced it:
+reads returned and, without a total order per key, those that any replica still has. An acknowledged
+write w is *lost* if it is not in F and no write can have replaced it:
 
 - every version in F comes from a write that had taken effect before w was invoked; or
 - F is empty, and no delete can have taken effect after w was invoked.
 
 This is the weakest reasonable criterion, and it holds for every kind of store. A write that took
-effect before w began cannot have replaced it, in whatever order: a store that returns it has
-forgotten w. A write that overlaps w may have replaced it on a register or under last-write-wins, so
-w does not count as lost here. Whether its writer had seen w is for ``conflicts`` to judge, whether
-reads went back in time for ``linearizability``. An unknown write takes effect by the end of its
+effect before w began cannot have replaced it, in any order: a store that returns it has lost w. A
+write that overlaps w may have replaced it on a register or under last-write-wins, so w does not
+count as lost here. ``conflicts`` checks whether its writer had seen w, and ``linearizability``
+whether reads went back in time. A write with an unknown outcome takes effect by the end of its
 first read; if it was never read, it may have replaced w at any time.
 
 A write is also lost if a node dropped it from its log because a later leader did not have it
 (``dropped``), even if the key was written again: readers in between did not find it.
 ``analysis.rollbacks`` proves the same from client operations alone.
 
-**A failed write became visible.** A definite error says that the write never takes effect
-(``replication/errors.py``). If it is read, or an owner has it, the store was wrong.
+**A failed write became visible.** A definite error means that the write never takes effect
+(``replication/errors.py``). It is a violation if the write is read, or a replica has it.
 
-**A delete came undone**: a version that an acknowledged delete covered is live at the end. **A
-value came from nowhere**: no client wrote the version. **A retry took effect twice**: a write is
-its own sibling, or a key has it again after another one. That is only counted, since not every
-store promises to prevent it.
+**A delete was undone**: a version that an acknowledged delete covered is live at the end. **A value
+came from nowhere**: no client wrote the version. **A retry took effect twice**: a write is its own
+sibling, or reappears after another write. Duplicates are only counted, since not every store
+guarantees to prevent them.
 
 Without final reads (an interrupted run) the verdict is UNKNOWN.
 """
@@ -49,14 +49,14 @@ _ROLLED_BACK = " A later leader lacked this write, or an earlier write of the sa
 
 def dropped_writes(view: View, event: NodeEvent) -> list[Operation]:
     """Return the acknowledged writes among the log entries that ``event`` reports as dropped."""
-    found = (view.writes.get(write_id) for write_id in event.fields.get("write_ids", ()))
-    return [each for each in found if each is not None and _is_the_entry(each, event)]
+    writes = (view.writes.get(write_id) for write_id in event.fields.get("write_ids", ()))
+    return [write for write in writes if write is not None and _is_the_entry(write, event)]
 
 
 def _is_the_entry(write: Operation, event: NodeEvent) -> bool:
     """Return whether the dropped entry is the one that was acknowledged.
 
-    A write that was sent again has several, and a later leader's log may have the others.
+    A retried write has several entries, and a later leader's log may have the others.
     """
     if write.outcome is not Outcome.OK or write.complete_ns is None:
         return False
@@ -74,13 +74,13 @@ def _is_the_entry(write: Operation, event: NodeEvent) -> bool:
 
 @dataclass(slots=True)
 class _Fate:
-    # With what can be read at the end, if that alone proves the loss.
+    # Each write with the final versions of its key, if they alone prove the loss.
     lost: list[tuple[Operation, list[SeenVersion] | None]] = field(default_factory=list)
-    visible: list[Operation] = field(default_factory=list)  # failed ones
+    visible: list[Operation] = field(default_factory=list)  # failed writes that became visible
     keys_not_looked_at: list[str] = field(default_factory=list)  # with acknowledged writes
     acknowledged: int = 0
     unknown: int = 0
-    took_effect: int = 0  # of the unknown ones
+    took_effect: int = 0  # unknown writes that took effect
     resurrected: list[tuple[Operation, Operation]] = field(default_factory=list)  # delete, version
     nowhere: list[tuple[str, str, list[str]]] = field(default_factory=list)  # key, id, holders
     duplicated: set[str] = field(default_factory=set)  # writes that took effect twice
@@ -88,7 +88,7 @@ class _Fate:
 
 def look(view: View) -> Finding:
     fate = view.once(_fate)
-    found = coverage(view, reads=False)
+    covered = coverage(view, reads=False)
     reason = "the run was interrupted" if view.history.interrupted else ""
     violations = len(fate.lost) + len(fate.visible) + len(fate.resurrected) + len(fate.nowhere)
     if violations:
@@ -104,15 +104,15 @@ def look(view: View) -> Finding:
             f"{words.listed(fate.keys_not_looked_at)} could not be read at the end: whether "
             "acknowledged writes survived there is unknown"
         )
-    found.notes += [reason] if reason else []
+    covered.notes += [reason] if reason else []
     lost_deletes = sum(write.kind is OperationKind.DELETE for write, _ in fate.lost)
     return Finding(
         CHECK.name,
         CHECK.title,
         verdict,
         _summary(fate),
-        found,
-        sorted(_witnesses(view, fate), key=lambda each: each.at_ns or 0)[:WITNESSES_MAX],
+        covered,
+        sorted(_witnesses(view, fate), key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
         violations,
         promises_durability(view),
         {
@@ -144,28 +144,28 @@ def _fate(view: View) -> _Fate:
     }
     for key, operations in view.by_key.items():
         finals = view.final_versions(key)
-        writes = [each for each in operations if each.write_id in view.writes]
+        writes = [operation for operation in operations if operation.write_id in view.writes]
         kept = {version.write_id for version in finals or ()}
-        acknowledged = [each for each in writes if each.outcome is Outcome.OK]
+        acknowledged = [operation for operation in writes if operation.outcome is Outcome.OK]
         fate.acknowledged += len(acknowledged)
-        for each in writes:
-            noticed = each.write_id in kept or each.write_id in view.first_seen_ns
-            if each.outcome is Outcome.UNKNOWN:
+        for write in writes:
+            noticed = write.write_id in kept or write.write_id in view.first_seen_ns
+            if write.outcome is Outcome.UNKNOWN:
                 fate.unknown += 1
                 fate.took_effect += noticed
-            elif each.outcome is Outcome.FAIL and noticed:
-                fate.visible.append(each)
+            elif write.outcome is Outcome.FAIL and noticed:
+                fate.visible.append(write)
         _note_strangers(view, fate, key, operations)
         if promises.one_order and promises.durable:
             _note_repeated(fate, operations)
         settled_ns = None if finals is None else _settled_ns(view, finals, writes)
-        for each in acknowledged:
-            if each.write_id in kept:
+        for write in acknowledged:
+            if write.write_id in kept:
                 continue
-            if settled_ns is not None and each.invoke_ns > settled_ns:
-                fate.lost.append((each, finals))
-            elif each.write_id in dropped:
-                fate.lost.append((each, None))
+            if settled_ns is not None and write.invoke_ns > settled_ns:
+                fate.lost.append((write, finals))
+            elif write.write_id in dropped:
+                fate.lost.append((write, None))
         if finals is None:
             if acknowledged:
                 fate.keys_not_looked_at.append(key)
@@ -181,29 +181,35 @@ def _note_strangers(view: View, fate: _Fate, key: str, operations: list[Operatio
 
     A retried write that took effect twice gets two dots if siblings are kept.
     """
-    held = [(each.node, each.versions) for each in view.held.get(key, ())]
-    read = [(each.client, each.seen) for each in operations if each.seen]
-    strangers: dict[str, list[str]] = {}
-    for who, versions in (*read, *held):
+    stored = [(replica.node, replica.versions) for replica in view.held.get(key, ())]
+    read = [(operation.client, operation.seen) for operation in operations if operation.seen]
+    unwritten: dict[str, list[str]] = {}
+    for holder, versions in (*read, *stored):
         ids = [version.write_id for version in versions]
-        fate.duplicated.update(each for each in ids if ids.count(each) > 1)
-        for each in ids:
-            source = view.writes.get(each)
+        fate.duplicated.update(version_id for version_id in ids if ids.count(version_id) > 1)
+        for version_id in ids:
+            source = view.writes.get(version_id)
             if source is None or source.key != key:
-                strangers.setdefault(each, []).append(who)
+                unwritten.setdefault(version_id, []).append(holder)
     fate.nowhere += [
-        (key, write_id, list(dict.fromkeys(who))) for write_id, who in strangers.items()
+        (key, write_id, list(dict.fromkeys(holders))) for write_id, holders in unwritten.items()
     ]
 
 
 def _note_repeated(fate: _Fate, operations: list[Operation]) -> None:
-    """Note writes that a key had again after another one, in the order of the log."""
-    held: list[tuple[int, str]] = []
-    for each in operations:
-        if each.outcome is Outcome.OK and each.log_index is not None:
-            ids = [each.write_id] if each.kind.is_write else [seen.write_id for seen in each.seen]
-            held += [(each.log_index, write_id) for write_id in ids if write_id]
-    in_turn = Counter(write_id for write_id, _ in groupby(each for _, each in sorted(held)))
+    """Note writes that reappear on a key after another write, in log order."""
+    entries: list[tuple[int, str]] = []
+    for operation in operations:
+        if operation.outcome is Outcome.OK and operation.log_index is not None:
+            ids = (
+                [operation.write_id]
+                if operation.kind.is_write
+                else [seen.write_id for seen in operation.seen]
+            )
+            entries += [(operation.log_index, write_id) for write_id in ids if write_id]
+    in_turn = Counter(
+        write_id for write_id, _ in groupby(write_id for _, write_id in sorted(entries))
+    )
     fate.duplicated.update(write_id for write_id, turns in in_turn.items() if turns > 1)
 
 
@@ -212,7 +218,7 @@ def _note_resurrected(
 ) -> None:
     """Note live versions that an acknowledged delete had covered, if siblings are kept.
 
-    In other stores a delete that did not last is lost like any write.
+    In other stores an undone delete counts as a lost write.
     """
     lost = {write.index for write, _ in fate.lost}
     live = view.sources(version for version in finals if not version.tombstone)
@@ -226,20 +232,20 @@ def _note_resurrected(
 
 
 def _settled_ns(view: View, finals: list[SeenVersion], writes: list[Operation]) -> int | None:
-    """Return the time after which no write has left a trace; None if it is unknown.
+    """Return the time by which all surviving writes had taken effect; None if it is unknown.
 
-    A write that was invoked later and is not among ``finals`` is lost. A delete that was purged
-    is in force, though no replica holds it.
+    A write that was invoked later and is not among ``finals`` is lost. A purged delete counts as
+    surviving, though no replica holds it.
     """
     deletes = [
-        each.write_id or ""
-        for each in writes
-        if each.kind is OperationKind.DELETE and each.outcome is not Outcome.FAIL
+        write.write_id or ""
+        for write in writes
+        if write.kind is OperationKind.DELETE and write.outcome is not Outcome.FAIL
     ]
-    purged = [each for each in deletes if each in view.once(purged_deletes)]
-    left = [each.write_id for each in finals]
-    ends = [view.effective_end_ns(each) for each in left + purged or deletes]
-    known = [each for each in ends if each is not None]
+    purged = [write_id for write_id in deletes if write_id in view.once(purged_deletes)]
+    surviving = [version.write_id for version in finals]
+    ends = [view.effective_end_ns(write_id) for write_id in surviving + purged or deletes]
+    known = [at_ns for at_ns in ends if at_ns is not None]
     return max(known, default=-1) if len(known) == len(ends) else None
 
 
@@ -260,16 +266,16 @@ def _summary(fate: _Fate) -> str:
 
 
 def _readers(view: View, key: str, write_id: str | None) -> list[Operation]:
-    """Return the reads of ``key`` that showed a write."""
+    """Return the reads of ``key`` that returned the write ``write_id``."""
     return [
-        each
-        for each in view.by_key[key]
-        if any(version.write_id == write_id for version in each.seen)
+        read
+        for read in view.by_key[key]
+        if any(version.write_id == write_id for version in read.seen)
     ]
 
 
 def _witnesses(view: View, fate: _Fate) -> Iterator[Witness]:
-    """Yield the first few of each kind."""
+    """Yield the first few witnesses of each kind of violation."""
     # The final state is the most direct proof, so those writes are preferred.
     lost = sorted(fate.lost, key=lambda loss: (loss[1] is None, ended(loss[0])))
     for write, finals in lost[:WITNESSES_MAX]:
@@ -284,13 +290,13 @@ def _witnesses(view: View, fate: _Fate) -> Iterator[Witness]:
         )
         yield words.witness(text, [version, delete], delete)
     for key, write_id, holders in fate.nowhere[:WITNESSES_MAX]:
-        reads = [each.index for each in _readers(view, key, write_id)]
+        reads = [read.index for read in _readers(view, key, write_id)]
         text = f"No client ever wrote {write_id} to {key}, but {words.listed(holders)} had it."
         yield Witness(text, key, reads[:1])
 
 
 def _lost(view: View, write: Operation, finals: list[SeenVersion] | None) -> Witness:
-    read_ns = [each.complete_ns or 0 for each in _readers(view, write.key, write.write_id)]
+    read_ns = [read.complete_ns or 0 for read in _readers(view, write.key, write.write_id)]
     last_read = f" It was last read at {words.moment(view, max(read_ns))}." if read_ns else ""
     text = (
         f"{words.made(view, write)} of {write.key} was "
@@ -302,7 +308,7 @@ def _lost(view: View, write: Operation, finals: list[SeenVersion] | None) -> Wit
 
 
 def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:
-    """Return what is in its place, if that proves the loss."""
+    """Describe the final versions of the key, if they prove the loss."""
     if finals is None:
         return ""
     if not finals:
@@ -315,11 +321,11 @@ def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str
 
 
 def _truncated(view: View, write: Operation) -> str:
-    """Return which node dropped it from its log, if known."""
+    """Return a sentence naming the node that truncated ``write`` from its log, if known."""
     for event in view.told("log_truncated"):
         if write.write_id in event.fields.get("write_ids", ()):
             at = words.moment(view, event.time_ns)
-            known = [each.get("write_id") for each in event.fields.get("acknowledged", ())]
+            known = [entry.get("write_id") for entry in event.fields.get("acknowledged", ())]
             how = "having acknowledged" if write.write_id in known else "never having committed"
             return f" {event.node} dropped it from its log at {at}, {how} it."
     return ""
@@ -329,12 +335,12 @@ def _visible(view: View, write: Operation) -> Witness:
     """Return a witness of a failed write that was read or stored."""
     readers = _readers(view, write.key, write.write_id)
     if readers:
-        seen = (each for each in readers[0].seen if each.write_id == write.write_id)
+        seen = (version for version in readers[0].seen if version.write_id == write.write_id)
         return impossible(view, readers[0], next(seen))
     holders = [
-        each.node
-        for each in view.held.get(write.key, [])
-        if any(version.write_id == write.write_id for version in each.versions)
+        replica.node
+        for replica in view.held.get(write.key, [])
+        if any(version.write_id == write.write_id for version in replica.versions)
     ]
     text = (
         f"{words.write(view, write.write_id)} of {write.key} had failed with "

@@ -1,4 +1,4 @@
-"""Sets, lists and counters: no element and no count is lost.
+"""Sets, lists and counters: no element and no increment is lost.
 
 The semantics are those of Jepsen's checkers set-full and counter (jepsen.checker). An element is
 *known* once its addition is acknowledged, or once a read that shows it has ended. Then it is
@@ -7,8 +7,8 @@ The semantics are those of Jepsen's checkers set-full and counter (jepsen.checke
 - *stale* if reads that began later missed it, but still later ones showed it;
 - *never read* if no read began later.
 
-A read of a counter must be between what was acknowledged when it began and what had been started
-when it ended (additions with an unknown outcome may count or not).
+A read of a counter must lie between the increments acknowledged before it began and those invoked
+before it ended (increments with an unknown outcome may or may not count).
 """
 
 from bisect import bisect_left, bisect_right
@@ -34,18 +34,18 @@ from replication.history import Operation, OperationKind, Outcome, Phase
 
 @dataclass(frozen=True, slots=True)
 class Addition:
-    """An element that was added, or an amount that was counted."""
+    """The addition of an element, or an increment of a counter."""
 
     operation: int  # index in the history
     element: str
     invoke_ns: int
     complete_ns: int | None  # None: unknown outcome
-    failed: bool = False  # for certain
+    failed: bool = False  # definitely failed
 
 
 @dataclass(frozen=True, slots=True)
 class Look:
-    """A read: the elements or the number that it showed."""
+    """A read, with the elements or the counter value that it returned."""
 
     operation: int
     invoke_ns: int
@@ -56,7 +56,7 @@ class Look:
 
 @dataclass(slots=True)
 class Elements:
-    """What happened to the elements of one set or list."""
+    """The elements of one set or list, classified by outcome."""
 
     acknowledged: int = 0
     stable: int = 0
@@ -72,28 +72,28 @@ class Elements:
 def judge_elements(
     additions: Sequence[Addition], looks: Sequence[Look], *, ordered: bool = False
 ) -> Elements:
-    """Return what happened to every element; ``ordered``: elements never change places."""
-    found = Elements()
-    looks = sorted(looks, key=lambda each: (each.invoke_ns, each.operation))
-    additions = [each for each in additions if not each.failed]
-    added = {each.element for each in additions}
+    """Classify every element; ``ordered``: elements must keep their relative order."""
+    result = Elements()
+    looks = sorted(looks, key=lambda look: (look.invoke_ns, look.operation))
+    additions = [addition for addition in additions if not addition.failed]
+    added = {addition.element for addition in additions}
     sets = [(look, frozenset(look.shown)) for look in looks]
     first, last, absent = _seen(sets, added)
-    found.unexpected = [(each, first[each]) for each in sorted(first.keys() - added)]
+    result.unexpected = [(element, first[element]) for element in sorted(first.keys() - added)]
     for look, shown in sets:
         if len(shown) < len(look.shown):
             amounts = Tally(look.shown).items()
-            found.duplicated += [(each, look) for each, amount in amounts if amount > 1]
+            result.duplicated += [(element, look) for element, amount in amounts if amount > 1]
     for addition in additions:
-        seen = (each.get(addition.element) for each in (first, last, absent))
-        _judge_element(found, addition, *seen)
+        seen = (by_element.get(addition.element) for by_element in (first, last, absent))
+        _judge_element(result, addition, *seen)
     if ordered:
-        found.reordered = [
+        result.reordered = [
             (before, after)
             for before, after in pairwise(looks)
             if not _same_order(before.shown, after.shown)
         ]
-    return found
+    return result
 
 
 def _seen(
@@ -103,7 +103,7 @@ def _seen(
     first: dict[str, Look] = {}
     last: dict[str, Look] = {}
     absent: dict[str, Look] = {}
-    for look, shown in sorted(looks, key=lambda each: each[0].complete_ns):
+    for look, shown in sorted(looks, key=lambda pair: pair[0].complete_ns):
         first.update(dict.fromkeys(shown - first.keys(), look))
     every = added | first.keys()
     for look, shown in reversed(looks):
@@ -115,7 +115,11 @@ def _seen(
 def _judge_element(
     found: Elements, addition: Addition, first: Look | None, last: Look | None, absent: Look | None
 ) -> None:
-    ends = [each.complete_ns for each in (addition, first) if each and each.complete_ns is not None]
+    ends = [
+        operation.complete_ns
+        for operation in (addition, first)
+        if operation and operation.complete_ns is not None
+    ]
     found.acknowledged += addition.complete_ns is not None
     if not ends:
         return  # an unseen addition with an unknown outcome may never have happened
@@ -135,55 +139,59 @@ def _same_order(before: Sequence[str], after: Sequence[str]) -> bool:
     if after[: len(before)] == before:
         return True  # it grew at its end
     common = set(before) & set(after)
-    return [each for each in before if each in common] == [each for each in after if each in common]
+    return [item for item in before if item in common] == [item for item in after if item in common]
 
 
 def judge_counter(
     additions: Sequence[Addition], looks: Sequence[Look]
 ) -> list[tuple[Look, int, int]]:
     """Return the reads outside their bounds, each with both bounds."""
-    additions = [each for each in additions if not each.failed]
-    begun = sorted(each.invoke_ns for each in additions)
-    acknowledged = sorted(each.complete_ns for each in additions if each.complete_ns is not None)
-    found = []
+    additions = [addition for addition in additions if not addition.failed]
+    begun = sorted(addition.invoke_ns for addition in additions)
+    acknowledged = sorted(
+        addition.complete_ns for addition in additions if addition.complete_ns is not None
+    )
+    violations = []
     for look in looks:
         lower = bisect_left(acknowledged, look.invoke_ns)
         upper = bisect_right(begun, look.complete_ns)
         if not lower <= look.number <= upper:
-            found.append((look, lower, upper))
-    return found
+            violations.append((look, lower, upper))
+    return violations
 
 
-# Our own workloads: a value is the elements joined by commas (``client.updates``).
+# Built-in workloads: a value is its elements joined by commas (``client.requests``).
 
 
 def additions_of(operations: Iterable[Operation]) -> list[Addition]:
     """Return the additions to one key; each is named "client-sequence"."""
     return [
         Addition(
-            each.index,
-            (each.write_id or "").replace(":", "-"),
-            each.invoke_ns,
-            each.complete_ns if each.outcome is Outcome.OK else None,
-            # After several attempts an earlier one may have won without an answer.
-            each.outcome is Outcome.FAIL and each.attempts <= 1,
+            write.index,
+            (write.write_id or "").replace(":", "-"),
+            write.invoke_ns,
+            write.complete_ns if write.outcome is Outcome.OK else None,
+            # After a retry, an earlier attempt may have succeeded without a response.
+            write.outcome is Outcome.FAIL and write.attempts <= 1,
         )
-        for each in operations
-        if each.kind.is_write
+        for write in operations
+        if write.kind.is_write
     ]
 
 
 def looks_of(operations: Iterable[Operation]) -> list[Look]:
     """Return the reads of one key; siblings count as one set, or as the greatest number."""
-    found = []
-    for each in operations:
-        if each.kind is OperationKind.GET and each.outcome is Outcome.OK and each.complete_ns:
-            values = [version.value or "" for version in each.live]
+    reads = []
+    for read in operations:
+        if read.kind is OperationKind.GET and read.outcome is Outcome.OK and read.complete_ns:
+            values = [version.value or "" for version in read.live]
             lists = [value.split(",") if value else [] for value in values]
-            shown = lists[0] if len(lists) == 1 else sorted({one for each in lists for one in each})
+            shown = (
+                lists[0] if len(lists) == 1 else sorted({item for items in lists for item in items})
+            )
             number = max((int(value) for value in values if value.isdecimal()), default=0)
-            found.append(Look(each.index, each.invoke_ns, each.complete_ns, tuple(shown), number))
-    return found
+            reads.append(Look(read.index, read.invoke_ns, read.complete_ns, tuple(shown), number))
+    return reads
 
 
 def applies(view: View) -> bool:
@@ -195,7 +203,7 @@ def counts(view: View) -> bool:
 
 
 def only_swaps(view: View) -> bool:
-    """Return whether every write is a compare-and-set, and so says what it replaces."""
+    """Return whether every write is a compare-and-set, and so names the value it replaces."""
     kinds = {kind for kind, _ in view.tally if kind.is_write}
     return kinds <= {OperationKind.COMPARE_AND_SET}
 
@@ -213,25 +221,27 @@ def _promised(view: View) -> bool:
 def _reads_are_fresh(view: View) -> bool:
     """Return whether every read should see every acknowledged write."""
     promises = view.history.promises
-    asked = any(
-        each.consistency or each.replicas_asked
-        for each in view.operations
-        if each.phase is not Phase.FINAL
+    overridden = any(
+        operation.consistency or operation.replicas_asked
+        for operation in view.operations
+        if operation.phase is not Phase.FINAL
     )
-    return promises.fresh and (promises.one_order or not asked)
+    return promises.fresh and (promises.one_order or not overridden)
 
 
 def _look(view: View) -> Finding:
     ordered = view.history.workload == "append" and view.history.promises.one_order
-    found = {
+    by_key = {
         key: judge_elements(additions_of(operations), looks_of(operations), ordered=ordered)
         for key, operations in view.by_key.items()
     }
-    counts = {"acknowledged": sum(each.acknowledged for each in found.values())}
+    counts = {"acknowledged": sum(result.acknowledged for result in by_key.values())}
     for name in ("lost", "stale", "never_read", "duplicated", "unexpected", "reordered"):
-        counts[name] = sum(len(getattr(each, name)) for each in found.values())
-    violations = sum(counts[each] for each in ("lost", "duplicated", "unexpected", "reordered"))
-    witnesses = [each for key, mine in found.items() for each in _witnesses(view, key, mine)]
+        counts[name] = sum(len(getattr(result, name)) for result in by_key.values())
+    violations = sum(counts[kind] for kind in ("lost", "duplicated", "unexpected", "reordered"))
+    witnesses = [
+        witness for key, result in by_key.items() for witness in _witnesses(view, key, result)
+    ]
     return Finding(
         ELEMENTS.name,
         ELEMENTS.title,
@@ -240,7 +250,7 @@ def _look(view: View) -> Finding:
         f"{counts['stale']:,} stale for a while, {counts['never_read']:,} never read, "
         f"{counts['duplicated']:,} duplicated, {counts['unexpected']:,} from nowhere",
         coverage(view, reads=True, judged=counts["acknowledged"] - counts["never_read"]),
-        sorted(witnesses, key=lambda each: each.at_ns or 0)[:WITNESSES_MAX],
+        sorted(witnesses, key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
         violations,
         _promised(view),
         counts,
@@ -273,22 +283,22 @@ def _told(view: View, key: str, look: Look, what: str, *others: int) -> Witness:
 
 def _look_at_counters(view: View) -> Finding:
     looks = {key: looks_of(operations) for key, operations in view.by_key.items()}
-    found = [
-        (key, *each)
+    violations = [
+        (key, *violation)
         for key, operations in view.by_key.items()
-        for each in judge_counter(additions_of(operations), looks[key])
+        for violation in judge_counter(additions_of(operations), looks[key])
     ]
-    found.sort(key=lambda each: (each[1].invoke_ns, each[1].operation))
+    violations.sort(key=lambda violation: (violation[1].invoke_ns, violation[1].operation))
     judged = sum(map(len, looks.values()))
-    counts = {"out_of_bounds": len(found)}
-    summary = f"{len(found):,} of {plural(judged, 'read')} out of bounds"
+    counts = {"out_of_bounds": len(violations)}
+    summary = f"{len(violations):,} of {plural(judged, 'read')} out of bounds"
     if (lost := _lost_increments(view)) is not None:
         counts["lost"] = lost
         summary += f", {plural(lost, 'acknowledged increment')} lost" if lost else ""
     return Finding(
         COUNTER.name,
         COUNTER.title,
-        Verdict.VIOLATED if found else Verdict.VALID,
+        Verdict.VIOLATED if violations else Verdict.VALID,
         summary,
         coverage(view, reads=True, judged=judged),
         [
@@ -299,9 +309,9 @@ def _look_at_counters(view: View) -> Finding:
                 f"showed {look.number:,}, although {lower:,} had been acknowledged when it began "
                 f"and {upper:,} begun when it ended",
             )
-            for key, look, lower, upper in found[:WITNESSES_MAX]
+            for key, look, lower, upper in violations[:WITNESSES_MAX]
         ],
-        len(found),
+        len(violations),
         _promised(view) and _reads_are_fresh(view),
         counts,
     )

@@ -1,17 +1,17 @@
 """Reads return the latest acknowledged write if their quorums overlap.
 
-A read must see a write of its key that was acknowledged before it began, if the replicas that the
-write had to reach and those that the read had to ask are more than N together (Gifford 1979; Dynamo
-§4.5: R + W > N). It must return that write, or a version whose writer had read it, directly or
-through others (``based_on``). If puts replace what they have not read (one order per key,
-last-write-wins), any version that is not older will do.
+A read must see a write of its key that was acknowledged before it began, if the read and write
+quorums together exceed N (Gifford 1979; Dynamo §4.5: R + W > N). It must return that write, or a
+version whose writer had read it, directly or transitively (``based_on``). If puts overwrite
+versions that they have not read (total order per key, last-write-wins), any version that is not
+older is acceptable.
 
-The numbers are those that the settings or the request *claim*, not how many replicas answered: the
-check is meant to find stores that claim two copies and acknowledge after one. Reads at weaker
-levels are not judged; ``staleness`` measures them.
+R and W are the numbers that the settings or the request *claim*, not how many replicas answered:
+the check is meant to find stores that claim two copies and acknowledge after one. Reads at weaker
+levels are not checked; ``staleness`` measures them.
 
-After a change of members, new owners have what every quorum of the settings has. A write with a
-smaller quorum arrives later, with its hints, and reads need not see it before.
+After a membership change, new replicas have every write that reached a configured quorum. A write
+with a smaller quorum arrives later, by hinted handoff, and reads need not see it until then.
 """
 
 from collections.abc import Iterator
@@ -36,21 +36,21 @@ def look(view: View) -> Finding:
     judged = 0
     missed: list[tuple[Operation, Operation]] = []
     for operations in view.by_key.values():
-        done = [each for each in operations if each.outcome is Outcome.OK]
-        writes = sorted((each for each in done if each.kind.is_write), key=ended)
-        most = max((_claimed(view, each) for each in writes), default=0)
-        reads = [each for each in done if _is_judged(view, each, most)]
+        done = [operation for operation in operations if operation.outcome is Outcome.OK]
+        writes = sorted((write for write in done if write.kind.is_write), key=ended)
+        most = max((_claimed(view, write) for write in writes), default=0)
+        reads = [operation for operation in done if _is_judged(view, operation, most)]
         judged += len(reads)
         on_key = _uncovered if promises.keeps_siblings else _newest
         missed += on_key(view, writes, reads)
-    missed.sort(key=lambda each: begun(each[0]))
+    missed.sort(key=lambda pair: begun(pair[0]))
     finding = Finding(
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if missed else Verdict.VALID,
         f"{len(missed):,} of {words.plural(judged, 'read')} missed an acknowledged write",
         coverage(view, reads=True, judged=judged),
-        [_witness(view, *each) for each in missed[:WITNESSES_MAX]],
+        [_witness(view, *pair) for pair in missed[:WITNESSES_MAX]],
         len(missed),
         promises.overlap or (promises.fresh and promises_durability(view)),
         counts={"missed": len(missed)},
@@ -61,7 +61,7 @@ def look(view: View) -> Finding:
 
 
 def _is_judged(view: View, read: Operation, most: int) -> bool:
-    """Return whether the quorum of ``read`` overlaps one of ``most`` replicas."""
+    """Return whether the quorum of ``read`` overlaps a write quorum of ``most`` replicas."""
     if read.kind is not OperationKind.GET:
         return False
     if view.history.promises.one_order:
@@ -74,7 +74,7 @@ def _is_judged(view: View, read: Operation, most: int) -> bool:
 def _claimed(view: View, operation: Operation) -> int:
     """Return how many of the key's replicas the operation had to reach.
 
-    Stand-ins in a sloppy quorum do not count.
+    Fallback nodes in a sloppy quorum do not count.
     """
     promises = view.history.promises
     default = promises.w if operation.kind.is_write else promises.r
@@ -85,9 +85,9 @@ def _claimed(view: View, operation: Operation) -> int:
 def _newest(
     view: View, writes: list[Operation], reads: list[Operation]
 ) -> Iterator[tuple[Operation, Operation]]:
-    """Yield each read with the write that it missed, if puts replace everything.
+    """Yield each read with the write that it missed, for stores in which puts overwrite.
 
-    It had to see the write that began last, or one that overlaps it.
+    A read must see the acknowledged write that began last, or one that overlaps that write.
     """
     latest = Latest(writes)
     for read in reads:
@@ -112,16 +112,16 @@ def _uncovered(
 ) -> Iterator[tuple[Operation, Operation]]:
     """Yield each read with a write that it missed, if siblings are kept.
 
-    It had to see every write that no later one had read. If another acknowledged write covers it,
-    that one is judged instead.
+    A read must see every write that no later write had read. If another acknowledged write covers a
+    write, the covering one is checked instead.
     """
-    judges = view.once(Lineage)
-    waiting = writes[::-1]
+    lineage = view.once(Lineage)
+    pending = writes[::-1]
     covered: set[str] = set()
     uncovered: dict[str, Operation] = {}
     for read in reads:
-        while waiting and end_ns(waiting[-1]) < read.invoke_ns:
-            write = waiting.pop()
+        while pending and end_ns(pending[-1]) < read.invoke_ns:
+            write = pending.pop()
             for write_id in write.based_on:
                 uncovered.pop(write_id, None)
             covered.update(write.based_on)
@@ -130,8 +130,8 @@ def _uncovered(
         for write in uncovered.values():
             if (
                 _overlap(view, read, write)
-                and not any(judges.descends(version.write_id, write) for version in read.seen)
-                and not judges.forgotten(read, write)
+                and not any(lineage.descends(version.write_id, write) for version in read.seen)
+                and not lineage.forgotten(read, write)
             ):
                 yield read, write
                 break
@@ -145,7 +145,7 @@ def _overlap(view: View, read: Operation, write: Operation) -> bool:
         return True
     claimed = _claimed(view, write)
     if claimed < min(promises.r, promises.w) and any(
-        each.start_ns <= end_ns(read) for each in view.member_changes
+        change.start_ns <= end_ns(read) for change in view.member_changes
     ):
         return False
     return _claimed(view, read) + claimed > promises.n

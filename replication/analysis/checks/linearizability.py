@@ -1,10 +1,10 @@
-"""Linearizable: every key behaves like a single copy that each operation changes at one moment.
+"""Linearizability: every key behaves like a single copy on which operations are atomic.
 
 (Herlihy and Wing, "Linearizability: A Correctness Condition for Concurrent Objects", 1990.)
 
-Keys with only get, put and delete are judged by zones, all at once; keys with compare-and-set by a
-bounded search. A deleted key has its delete's tombstone; a read that found nothing has read the
-initial value. Reads after healing count too.
+Keys with only get, put and delete are checked together by the zone algorithm; keys with
+compare-and-set by a bounded search. The value of a deleted key is its delete's tombstone; a read
+that found nothing has read the initial value. Reads after healing count too.
 """
 
 from collections.abc import Callable, Iterator, Sequence
@@ -35,7 +35,7 @@ from replication.analysis.words import plural
 from replication.analysis.zones import INITIAL_VALUE, RegisterColumns, contradictions
 from replication.history import Operation, OperationKind, Outcome
 
-# When and on which key, and what: only those that are shown are worded.
+# A violation: time, key and a lazy witness, so that only the reported ones are formatted.
 _Told: TypeAlias = tuple[int, str, Callable[[], Witness]]
 
 
@@ -52,10 +52,11 @@ def look(view: View) -> Finding:
 
 
 def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Finding:
-    """Return the verdict on the operations of ``view``, worded for all that ``covered`` counts.
+    """Return the verdict on the operations of ``view``, with the totals of ``covered``.
 
-    Operations outside ``view`` are known to fit. Reads that asked for less than linearizable are
-    judged too. If only they violate the order, no promise is broken, and ``promised`` says so.
+    Operations outside ``view`` are known to be linearizable. Reads that requested a weaker level
+    are checked too. If only they violate the order, no guarantee is broken and ``promised`` is
+    false.
     """
     judgement = view.once(_judge) if budget is None else _judge(view, budget)
     finding = _finding(covered, judgement)
@@ -63,9 +64,9 @@ def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Findin
     finding.promised = view.history.promises.one_order and promises_durability(view)
     if finding.promised and finding.verdict is not Verdict.VALID:
         weak = frozenset(
-            each.index
-            for each in view.operations
-            if each.kind is OperationKind.GET and reads_weaker(view, each)
+            operation.index
+            for operation in view.operations
+            if operation.kind is OperationKind.GET and reads_weaker(view, operation)
         )
         strong = _judge(view, skip=weak) if weak else judgement
         if weak and strong.count:
@@ -81,43 +82,48 @@ def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Findin
 
 
 def holds(view: View) -> bool:
-    """Return whether every key was judged and has one order."""
-    found = view.once(_judge)
-    return not (found.count or found.undecided or found.unclear_reads)
+    """Return whether every key was fully checked and is linearizable."""
+    judgement = view.once(_judge)
+    return not (judgement.count or judgement.undecided or judgement.unclear_reads)
 
 
 def _judge(
     view: View, budget: Budget | None = None, skip: frozenset[int] = frozenset()
 ) -> _Judgement:
-    found = registers(view, skip=skip)
+    by_register = registers(view, skip=skip)
     swapped = {
         key: operations
-        for key, operations in found.operations.items()
-        if any(each.kind is OperationKind.COMPARE_AND_SET for each in operations)
+        for key, operations in by_register.operations.items()
+        if any(operation.kind is OperationKind.COMPARE_AND_SET for operation in operations)
     }
-    plain = [each for key, mine in found.operations.items() if key not in swapped for each in mine]
+    plain = [
+        operation
+        for key, of_key in by_register.operations.items()
+        if key not in swapped
+        for operation in of_key
+    ]
     orders = search_each(swapped, lambda key: steps_of(view, swapped[key]), budget or Budget())
-    told = [*_by_zones(view, plain), *_by_search(view, swapped, orders)]
-    alone: list[_Told] = [
+    violations = [*_by_zones(view, plain), *_by_search(view, swapped, orders)]
+    impossible_reads: list[_Told] = [
         (end_ns(read), key, partial(impossible, view, read, version))
-        for key, several in found.impossible.items()
-        for read, version in several
+        for key, reads in by_register.impossible.items()
+        for read, version in reads
     ]
     return _Judgement(
-        found.impossible_count + len(told),
-        alone + told,
+        by_register.impossible_count + len(violations),
+        impossible_reads + violations,
         [key for key, order in orders.items() if order.verdict is Verdict.UNKNOWN],
-        found.unclear_reads,
+        by_register.unclear_reads,
     )
 
 
 def _by_zones(view: View, operations: Sequence[Operation]) -> Iterator[_Told]:
-    """Yield how keys without compare-and-set contradict a single copy."""
+    """Yield the violations on keys without compare-and-set."""
     keys: dict[str, int] = {}
     values: dict[str | None, int] = {None: INITIAL_VALUE}
-    for each in operations:
-        if each.kind.is_write:
-            values[each.write_id] = len(values) - 1
+    for operation in operations:
+        if operation.kind.is_write:
+            values[operation.write_id] = len(values) - 1
 
     def numbered(each: Operation) -> tuple[int, int, bool, int, int]:
         write = each.kind.is_write
@@ -126,13 +132,13 @@ def _by_zones(view: View, operations: Sequence[Operation]) -> Iterator[_Told]:
         return keys.setdefault(each.key, len(keys)), value, write, each.invoke_ns, complete_ns
 
     columns = RegisterColumns.of(map(numbered, operations))
-    found = contradictions(columns)
-    assert not len(found.nowhere), "reads of unwritten values were sorted out"
-    for row in found.early.tolist():
+    violations = contradictions(columns)
+    assert not len(violations.nowhere), "reads of unwritten values were sorted out"
+    for row in violations.early.tolist():
         read = operations[row]
         write = view.writes[version_read(read) or ""]
         yield write.invoke_ns, read.key, partial(_read_before_write, view, write, read)
-    for rows in found.exclusive.tolist():
+    for rows in violations.exclusive.tolist():
         shown = [operations[row] for row in rows]
         old, new = (_Value.of(view, *pair) for pair in (shown[:2], shown[2:]))
         at_ns = max(old.last.invoke_ns, new.last.invoke_ns)
@@ -145,53 +151,55 @@ def _by_search(
     for key, order in orders.items():
         if order.verdict is Verdict.VIOLATED:
             placed = frozenset(order.placed)
-            left = (each for index, each in enumerate(swapped[key]) if index not in placed)
-            at_ns = min(each.complete_ns or each.invoke_ns for each in left)
+            unplaced = (
+                operation for index, operation in enumerate(swapped[key]) if index not in placed
+            )
+            at_ns = min(operation.complete_ns or operation.invoke_ns for operation in unplaced)
             yield at_ns, key, partial(_no_order, view, swapped[key])
 
 
 def _finding(covered: Coverage, judgement: _Judgement) -> Finding:
-    found = replace(covered, notes=[*covered.notes])
+    covered_copy = replace(covered, notes=[*covered.notes])
     if judgement.unclear_reads:
-        found.notes.append(
+        covered_copy.notes.append(
             f"{plural(judgement.unclear_reads, 'read')} of several tombstones not judged"
         )
-    operations = plural(found.judged, "operation")
+    operations = plural(covered_copy.judged, "operation")
     keys = {key for _, key, _ in judgement.told}
     if judgement.count:
         verdict = Verdict.VIOLATED
         summary = (
-            f"{len(keys):,} of {plural(found.keys, 'key')} did not behave like one copy: "
+            f"{len(keys):,} of {plural(covered_copy.keys, 'key')} did not behave like one copy: "
             f"{plural(judgement.count, 'contradiction')} among {operations}"
         )
     elif judgement.undecided:
         verdict = Verdict.UNKNOWN
         summary = (
             f"the search gave up on {plural(len(judgement.undecided), 'key')} of "
-            f"{found.keys:,}: {words.listed(judgement.undecided)}"
+            f"{covered_copy.keys:,}: {words.listed(judgement.undecided)}"
         )
     else:
         verdict = Verdict.VALID
-        summary = f"{operations} on {plural(found.keys, 'key')} fit one order per key"
+        summary = f"{operations} on {plural(covered_copy.keys, 'key')} fit one order per key"
     return Finding(
         CHECK.name,
         CHECK.title,
         verdict,
         summary,
-        found,
-        [told() for told in _first_of_each_key(judgement.told)],
+        covered_copy,
+        [make_witness() for make_witness in _first_of_each_key(judgement.told)],
         judgement.count,
         counts={"keys": len(keys)},
     )
 
 
 def _first_of_each_key(found: list[_Told]) -> list[Callable[[], Witness]]:
-    """Return the first violations in time, one per key as long as there are keys."""
+    """Return the earliest violations, one per key before a second of any key."""
     first: dict[str, Callable[[], Witness]] = {}
     further = []
-    for _, key, told in sorted(found, key=lambda each: each[:2]):
-        if first.setdefault(key, told) is not told:
-            further.append(told)
+    for _, key, make_witness in sorted(found, key=lambda violation: violation[:2]):
+        if first.setdefault(key, make_witness) is not make_witness:
+            further.append(make_witness)
     return [*first.values(), *further][:WITNESSES_MAX]
 
 
@@ -215,8 +223,8 @@ class _Value:
 def _back_and_forth(view: View, one: _Value, other: _Value) -> Witness:
     """Return a witness of two values that exclude each other, with at most four operations.
 
-    ``one`` is a forward zone. If both are, each was read after the other was there: the one written
-    first is the old one, and its last reader saw the past.
+    ``one`` is a forward zone. If both are, each value was read after the other was present: the one
+    written first is the old one, and its last read is stale.
     """
     old, new = one, other
     assert new.write_id is not None, "the initial value is the oldest"
@@ -271,11 +279,11 @@ def _read_before_write(view: View, write: Operation, read: Operation) -> Witness
 
 def _no_order(view: View, ordered: Sequence[Operation]) -> Witness:
     def held(state: int) -> str:
-        writes = [each for each in ordered if each.kind.is_write]
+        writes = [operation for operation in ordered if operation.kind.is_write]
         return "nothing" if state == INITIAL else words.write(view, writes[state].write_id)
 
-    on, told, short = f" on {ordered[0].key}", partial(_told, view), partial(_short, view)
-    text, shown, at_ns = no_order(ordered, *steps_of(view, ordered), on, told, short, held)
+    on, describe, short = f" on {ordered[0].key}", partial(_told, view), partial(_short, view)
+    text, shown, at_ns = no_order(ordered, *steps_of(view, ordered), on, describe, short, held)
     return words.witness(text, shown, shown[0], at_ns)
 
 

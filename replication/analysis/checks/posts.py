@@ -1,8 +1,8 @@
-"""Two people post at once, and readers disagree about which post came first.
+"""Long fork: two users post concurrently, and readers disagree about which post came first.
 
-One reader has found the first post and missed the second, another one has found the second and
-missed the first. No order explains both. That is a long fork: snapshot isolation forbids it,
-parallel snapshot isolation allows it.
+One reader saw the first post and missed the second; another saw the second and missed the first. No
+total order explains both. Snapshot isolation forbids this anomaly, and parallel snapshot isolation
+allows it.
 """
 
 from bisect import bisect_left
@@ -25,65 +25,65 @@ from replication.history import Operation
 
 @dataclass(frozen=True, slots=True)
 class _Page:
-    """What a reader found on one of two pages. A post that was begun later was missed."""
+    """The result of reading one of two pages. The read missed any post that began later."""
 
     read: Operation
-    newest_ns: int  # when the newest post there was begun; -1: there was none
-    there_ns: int  # when all posts there had taken effect
+    newest_ns: int  # invocation time of the newest post read; -1: no post
+    there_ns: int  # time by which all posts read had taken effect
 
 
 _Look: TypeAlias = tuple[_Page, _Page]
 
 
 def _page(view: View, read: Operation) -> _Page:
-    begins = [each.invoke_ns for each in view.sources(read.live)]
-    ends = [view.effective_end_ns(each.write_id) or NEVER for each in read.live]
+    begins = [write.invoke_ns for write in view.sources(read.live)]
+    ends = [view.effective_end_ns(version.write_id) or NEVER for version in read.live]
     return _Page(read, max(begins, default=-1), max(ends, default=-1))
 
 
 def _disagreements(readers: Sequence[_Look]) -> Iterable[tuple[_Look, _Look]]:
-    """Return looks at the same pages that fit no order, two for each pair of posts."""
-    ascending = sorted(readers, key=lambda each: each[0].there_ns)
-    there_ns = [each[0].there_ns for each in ascending]
-    # Of those who missed a post on the first page, who found the newest on the second?
-    best = [*accumulate(ascending, lambda *two: max(two, key=lambda each: each[1].newest_ns))]
-    found: dict[tuple[int, int], tuple[_Look, _Look]] = {}
+    """Return pairs of reads of the same pages that fit no order, one per pair of posts."""
+    ascending = sorted(readers, key=lambda reader: reader[0].there_ns)
+    there_ns = [reader[0].there_ns for reader in ascending]
+    # For each prefix of the readers, the one that saw the newest post on the second page.
+    best = [*accumulate(ascending, lambda *two: max(two, key=lambda reader: reader[1].newest_ns))]
+    forks: dict[tuple[int, int], tuple[_Look, _Look]] = {}
     for one in readers:
         missed = bisect_left(there_ns, one[0].newest_ns)
         if missed and best[missed - 1][1].newest_ns > one[1].there_ns:
             other = best[missed - 1]
-            found.setdefault((one[0].newest_ns, other[1].newest_ns), (one, other))
-    return found.values()
+            forks.setdefault((one[0].newest_ns, other[1].newest_ns), (one, other))
+    return forks.values()
 
 
 def _witness(view: View, one: _Look, other: _Look) -> Witness:
     posts = [max(view.sources(page.read.live), key=begun) for page in (one[0], other[1])]
-    named = [f"{each.write_id} in {each.key}" for each in posts]
+    named = [f"{post.write_id} in {post.key}" for post in posts]
     missing = [one[1].read, other[0].read]  # the reads that missed a post
-    told = [
-        f"{read.client} found {found} and not {missed} at {words.moment(view, read.invoke_ns)}"
-        for read, found, missed in zip(missing, named, reversed(named), strict=True)
+    sentences = [
+        f"{read.client} found {seen} and not {missed} at {words.moment(view, read.invoke_ns)}"
+        for read, seen, missed in zip(missing, named, reversed(named), strict=True)
     ]
     proof = [*posts, *(page.read for page in (*one, *other))]
-    indexes = [each.index for each in proof]
-    return Witness(f"{'; '.join(told)}.", None, indexes, missing[0].invoke_ns)
+    indexes = [operation.index for operation in proof]
+    return Witness(f"{'; '.join(sentences)}.", None, indexes, missing[0].invoke_ns)
 
 
 def _judge(view: View) -> Finding:
     pairs = looks(view, 2)
     of_pages: defaultdict[str, list[_Look]] = defaultdict(list)
-    for each in pairs:
-        first, second = sorted(each, key=lambda read: read.key)
+    for pair in pairs:
+        first, second = sorted(pair, key=lambda read: read.key)
         of_pages[first.key].append((_page(view, first), _page(view, second)))
-    found = [*chain.from_iterable(map(_disagreements, of_pages.values()))]
+    forks = [*chain.from_iterable(map(_disagreements, of_pages.values()))]
     return Finding(
         CHECK.name,
         CHECK.title,
-        Verdict.VIOLATED if found else Verdict.VALID,
-        f"two readers disagreed {plural(len(found), 'time')} in {plural(len(pairs), 'look')}",
+        Verdict.VIOLATED if forks else Verdict.VALID,
+        f"two readers disagreed {plural(len(forks), 'time')} in {plural(len(pairs), 'look')}",
         coverage(view, reads=True, judged=len(pairs)),
-        [_witness(view, *each) for each in found[:WITNESSES_MAX]],
-        len(found),
+        [_witness(view, *fork) for fork in forks[:WITNESSES_MAX]],
+        len(forks),
         holds(view, Level.SNAPSHOT_ISOLATION),
     )
 

@@ -1,13 +1,13 @@
-"""Sequentially consistent: one order of all operations explains all reads and keeps each client's.
+"""Sequential consistency: one total order explains all reads and respects each client's order.
 
 (Lamport 1979.) It is weaker than linearizable, since it ignores real time between clients. Deciding
 it is NP-complete even with unique write ids (Gibbons and Korach 1997, theorem 4.1), so this check
 has three answers:
 
 - VALID if the history is linearizable, or if such an order was found;
-- VIOLATED if the necessary orders form a circle. They are those of clients and of writes before
-  their reads, and all that follow: what a read of w1 depends on was written before w1, and what was
-  written depending on w1 comes after the read;
+- VIOLATED if the ordering constraints form a cycle. They are each client's order, writes before
+  their reads, and two derived rules: writes of the key that a read of w1 depends on precede w1, and
+  writes of the key that depend on w1 follow the read;
 - UNKNOWN otherwise.
 """
 
@@ -30,40 +30,42 @@ from replication.history import Operation, OperationKind
 _ROUNDS_MAX = 12
 _CIRCLE_MAX = 12
 
-_Judged = tuple[Verdict, str, list[Witness], int]  # with a summary, and how many violations
+_Judged = tuple[Verdict, str, list[Witness], int]  # verdict, summary, witnesses, violation count
 
 
 def look(view: View) -> Finding:
     verdict, summary, witnesses, violations = _judge(view)
-    found = coverage(view, reads=True)
+    covered = coverage(view, reads=True)
     return Finding(
-        CHECK.name, CHECK.title, verdict, summary, found, witnesses, violations, PROMISED
+        CHECK.name, CHECK.title, verdict, summary, covered, witnesses, violations, PROMISED
     )
 
 
 def _judge(view: View) -> _Judged:
-    found = registers(view)
-    if found.impossible_count:
-        told = [impossible(view, *each) for mine in found.impossible.values() for each in mine]
-        told.sort(key=lambda each: each.at_ns or 0)
-        reads = words.plural(found.impossible_count, "read")
+    by_register = registers(view)
+    if by_register.impossible_count:
+        witnesses = [
+            impossible(view, *pair) for of_key in by_register.impossible.values() for pair in of_key
+        ]
+        witnesses.sort(key=lambda witness: witness.at_ns or 0)
+        reads = words.plural(by_register.impossible_count, "read")
         summary = f"{reads} returned what no single copy can hold"
-        return Verdict.VIOLATED, summary, told[:WITNESSES_MAX], found.impossible_count
+        return Verdict.VIOLATED, summary, witnesses[:WITNESSES_MAX], by_register.impossible_count
     if holds(view):
         return Verdict.VALID, "it is linearizable, which is stronger", [], 0
-    return _saturated(view, found)
+    return _saturated(view, by_register)
 
 
 def _saturated(view: View, found: Registers) -> _Judged:
-    kept = (each for operations in found.operations.values() for each in operations)
+    kept = (operation for operations in found.operations.values() for operation in operations)
     order = causal_order(kept, refusals=True)
     if order.too_large:
         return Verdict.UNKNOWN, "too many operations of too many clients at once", [], 0
     inference = _Inference(order)
     for _ in range(_ROUNDS_MAX):
-        circle = order.close() or inference.impossible()
-        if circle:
-            return _circular(view, order, circle)
+        cycle = order.close() or inference.impossible()
+        if cycle:
+            return _circular(view, order, cycle)
         if not inference.more():
             break
     else:
@@ -76,20 +78,20 @@ def _saturated(view: View, found: Registers) -> _Judged:
 
 
 class _Inference:
-    """Adds every edge that follows from the present ones."""
+    """Adds every ordering edge that the existing edges imply."""
 
     def __init__(self, order: Order) -> None:
         self._order = order
-        self._reads: list[tuple[int, int | None]] = []  # node, node of what it read
+        self._reads: list[tuple[int, int | None]] = []  # (read, the write that it returned)
         self._writes = Writes(order)
         self._drawn: set[tuple[int, int]] = set()
-        for node, each in enumerate(order.operations):
-            if each.kind is OperationKind.GET:
-                seen = version_read(each)
+        for node, operation in enumerate(order.operations):
+            if operation.kind is OperationKind.GET:
+                seen = version_read(operation)
                 source = None if seen is None else order.writer.get(seen)
                 if seen is None or source is not None:
                     self._reads.append((node, source))
-            elif order.chain[node] >= 0 and not refused(each):
+            elif order.chain[node] >= 0 and not refused(operation):
                 self._writes.add(node, node)
 
     def impossible(self) -> list[int] | None:
@@ -101,16 +103,16 @@ class _Inference:
         return None
 
     def more(self) -> bool:
-        """Add the edges that follow now; return whether there were any."""
-        drawn = False
+        """Add the edges implied so far; return whether any was new."""
+        added = False
         for read, source in self._reads:
             if source is not None:
                 for write in self._writes.known(read):
                     if write != source:
-                        drawn |= self._draw(write, source)
+                        added |= self._draw(write, source)
             for write in self._after(read, source):
-                drawn |= self._draw(read, write)
-        return drawn
+                added |= self._draw(read, write)
+        return added
 
     def _draw(self, one: int, other: int) -> bool:
         if (one, other) in self._drawn:
@@ -136,37 +138,36 @@ class _Inference:
 
 
 def _explains(order: Order) -> bool:
-    """Return whether an order close to that of time explains every read.
+    """Return whether a greedy order, close to real-time order, explains every read.
 
-    Operations are placed one after the other; one that does not fit yet waits for its key to
-    change.
+    Operations are placed one at a time; one that does not fit yet waits for its key to change.
     """
     operations = order.operations
-    nothing = {each.key: -1 - node for node, each in enumerate(operations)}
+    nothing = {operation.key: -1 - node for node, operation in enumerate(operations)}
 
     def read_by(read: Operation) -> int:
         seen = version_read(read)
         return nothing[read.key] if seen is None else order.writer[seen]
 
-    source = [None if each.kind.is_write else read_by(each) for each in operations]
-    unread = Counter(each for each in source if each is not None)
-    holds = dict(nothing)
+    source = [None if operation.kind.is_write else read_by(operation) for operation in operations]
+    unread = Counter(writer for writer in source if writer is not None)
+    state = dict(nothing)
 
     def fits(node: int) -> bool:
-        """Return whether it may come now: a write only once what it replaces was read by all."""
-        each, held = operations[node], holds[operations[node].key]
+        """Return whether ``node`` can be next; a write waits for all reads of the old value."""
+        operation, current = operations[node], state[operations[node].key]
         if source[node] is not None:
-            return held == source[node]
-        if each.kind is OperationKind.COMPARE_AND_SET:
-            matches = each.expected == (None if held < 0 else operations[held].value)
-            if refused(each) or not matches:
-                return refused(each) and not matches
-        return not unread[held]
+            return current == source[node]
+        if operation.kind is OperationKind.COMPARE_AND_SET:
+            matches = operation.expected == (None if current < 0 else operations[current].value)
+            if refused(operation) or not matches:
+                return refused(operation) and not matches
+        return not unread[current]
 
-    following = TopologicalSorter(dict(enumerate(order.before)))
-    following.prepare()
+    sorter = TopologicalSorter(dict(enumerate(order.before)))
+    sorter.prepare()
     waiting: dict[str, list[int]] = defaultdict(list)
-    ready = sorted(following.get_ready())  # nodes are numbered in order of time
+    ready = sorted(sorter.get_ready())  # nodes are numbered in order of time
     placed = 0
     while ready:
         node = heappop(ready)
@@ -179,22 +180,22 @@ def _explains(order: Order) -> bool:
         if read is not None:
             unread[read] -= 1
         elif not refused(operations[node]):
-            holds[key] = node
-        following.done(node)
-        for each in (*following.get_ready(), *waiting.pop(key, ())):
-            heappush(ready, each)
+            state[key] = node
+        sorter.done(node)
+        for candidate in (*sorter.get_ready(), *waiting.pop(key, ())):
+            heappush(ready, candidate)
     return placed == len(operations)
 
 
 def _circular(view: View, order: Order, circle: list[int]) -> _Judged:
     shown = [order.operations[node] for node in circle[:_CIRCLE_MAX]]
-    told = "; ".join(words.told(view, each) for each in shown)
+    steps = "; ".join(words.told(view, operation) for operation in shown)
     rest = f"; and {len(circle) - len(shown)} more" if len(circle) > len(shown) else ""
     text = (
         "In every order that respects the order of each client, each of these comes before the "
-        f"next, and the last before the first: {told}{rest}."
+        f"next, and the last before the first: {steps}{rest}."
     )
-    at_ns = max((each.complete_ns or each.invoke_ns) for each in shown)
+    at_ns = max((operation.complete_ns or operation.invoke_ns) for operation in shown)
     witness = words.witness(text, shown, shown[-1], at_ns)
     operations = words.plural(len(circle), "operation")
     summary = f"{operations} form a cycle that no total order allows"

@@ -5,8 +5,9 @@
 - *Monotonic writes*: a read that sees a write also sees its writer's earlier writes.
 - *Writes follow reads*: a read that sees a write also sees what its writer had read.
 
-A session is a client. Its overlapping operations have no order, so neither binds the other. Only
-acknowledged operations bind; ``lineage`` says what can replace what.
+A session is a client. Its overlapping operations are unordered, so neither constrains the other.
+Only acknowledged operations constrain later ones; ``lineage`` defines which write can replace
+which.
 """
 
 from collections import defaultdict
@@ -30,8 +31,8 @@ _GUARANTEES = (
     ("writes-follow-reads", "Writes follow reads",
      "reads that show a write but miss what its writer had read"),
 )  # fmt: skip
-# They are promised only with one order per key. That check then fails the run, and these show how
-# weak the history was.
+# Only stores with a total order per key guarantee these. There the linearizability check fails the
+# run, and these checks show how weak the history was.
 PROMISED = False
 
 
@@ -41,7 +42,7 @@ class Broken:
 
     read: Operation
     missed: Operation  # the write
-    through: list[Operation]  # how the session knew: its earlier read, or the write it saw
+    through: list[Operation]  # the operations by which the session knew of the write
 
 
 # By key, client, and whether they are writes.
@@ -49,27 +50,27 @@ _Index = dict[tuple[str, str, bool], Latest]
 
 
 def guarantees(view: View) -> defaultdict[str, list[Broken | None]]:
-    """Return for each guarantee how every read that it binds broke it, None if it did not.
+    """Return by guarantee one entry per read it applies to: the violation, or None.
 
     Call through ``View.once``.
     """
-    found: defaultdict[str, list[Broken | None]] = defaultdict(list)
+    results: defaultdict[str, list[Broken | None]] = defaultdict(list)
     done: dict[tuple[str, str, bool], list[Operation]] = defaultdict(list)
     reads_of: dict[str, list[Operation]] = defaultdict(list)
-    for each in view.operations:
-        if each.outcome is Outcome.OK:
-            done[each.key, each.client, each.kind.is_write].append(each)
-            if not each.kind.is_write:
-                reads_of[each.client].append(each)
-    index = {which: Latest(operations) for which, operations in done.items()}
-    judges = view.once(Lineage)
-    newest = Newest(view, judges.outdates)
+    for operation in view.operations:
+        if operation.outcome is Outcome.OK:
+            done[operation.key, operation.client, operation.kind.is_write].append(operation)
+            if not operation.kind.is_write:
+                reads_of[operation.client].append(operation)
+    index = {index_key: Latest(operations) for index_key, operations in done.items()}
+    lineage = view.once(Lineage)
+    newest = Newest(view, lineage.outdates)
     for client, reads in reads_of.items():
         for read, seen_of in _with_what_was_seen(view, client, reads):
-            stale = any(judges.lacks(read, write) for write in newest.before(read))
+            stale = any(lineage.lacks(read, write) for write in newest.before(read))
             for name, broken in _judge(view, index, read, seen_of, stale=stale):
-                found[name].append(broken)
-    return found
+                results[name].append(broken)
+    return results
 
 
 def _with_what_was_seen(
@@ -79,11 +80,11 @@ def _with_what_was_seen(
 
     That is ``{writer: (write, the read that showed it)}``, from reads that ended before it began.
     """
-    waiting = sorted(reads, key=ended, reverse=True)
+    pending = sorted(reads, key=ended, reverse=True)
     seen_of: dict[str, tuple[Operation, Operation]] = {}
     for read in reads:
-        while waiting and end_ns(waiting[-1]) < read.invoke_ns:
-            earlier = waiting.pop()
+        while pending and end_ns(pending[-1]) < read.invoke_ns:
+            earlier = pending.pop()
             for write in view.sources(earlier.seen):
                 known = seen_of.get(write.client)
                 newer = known is None or known[0].invoke_ns < write.invoke_ns
@@ -100,14 +101,14 @@ def _judge(
     *,
     stale: bool,
 ) -> Iterator[tuple[str, Broken | None]]:
-    """Yield for each guarantee that binds ``read`` whether it was broken, and by what.
+    """Yield each guarantee that applies to ``read``, with its violation or None.
 
     A read that is not ``stale`` misses nothing.
     """
 
     def latest(client: str, at_ns: int, *, writes: bool) -> Operation | None:
-        mine = index.get((read.key, client, writes))
-        return None if mine is None else mine.before(at_ns)
+        of_client = index.get((read.key, client, writes))
+        return None if of_client is None else of_client.before(at_ns)
 
     def missed(writes: Iterable[Operation], *through: Operation) -> Broken | None:
         """Return the first of the writes to this key that ``read`` misses."""
@@ -125,29 +126,29 @@ def _judge(
     bound: dict[str, Broken | None] = {}
     for writer, (write, shown) in seen_of.items():
         if not stale and len(bound) == 2:
-            break  # both are bound, and nothing is missed
+            break  # both guarantees apply, and no write is missed
         earlier = latest(writer, write.invoke_ns, writes=True)
         if earlier is not None:
-            found = bound.get("monotonic-writes") or missed([earlier], shown, write)
-            bound["monotonic-writes"] = found
+            violation = bound.get("monotonic-writes") or missed([earlier], shown, write)
+            bound["monotonic-writes"] = violation
         known = latest(writer, write.invoke_ns, writes=False)
         if known is not None and known.seen:
             seen = view.sources(known.seen)
-            found = bound.get("writes-follow-reads") or missed(seen, shown, write, known)
-            bound["writes-follow-reads"] = found
+            violation = bound.get("writes-follow-reads") or missed(seen, shown, write, known)
+            bound["writes-follow-reads"] = violation
     yield from bound.items()
 
 
 def _look(name: str, title: str, view: View) -> Finding:
     bound = view.once(guarantees)[name]
-    broken = sorted(filter(None, bound), key=lambda each: begun(each.read))
+    broken = sorted(filter(None, bound), key=lambda violation: begun(violation.read))
     return Finding(
         name,
         title,
         Verdict.VIOLATED if broken else Verdict.VALID,
         f"{len(broken):,} of {words.plural(len(bound), 'read')} violated it",
         coverage(view, reads=True, judged=len(bound)),
-        [_witness(view, name, each) for each in broken[:WITNESSES_MAX]],
+        [_witness(view, name, violation) for violation in broken[:WITNESSES_MAX]],
         len(broken),
         PROMISED,
         {"broken": len(broken)},

@@ -1,7 +1,8 @@
-"""Transactions of a run, and the isolation level that they kept.
+"""The isolation level that the transactions of a run satisfied.
 
-The history has an operation for each key that a transaction read or wrote, all with its name. Here
-they are put together again. One that took effect by halves is judged as one that took effect.
+The history has one operation for each key that a transaction read or wrote, all with the
+transaction's name. This module groups them again. A transaction that took effect only in part is
+checked as if it had committed.
 """
 
 from collections.abc import Iterable, Sequence
@@ -19,71 +20,76 @@ from replication.history import Operation, Outcome
 
 def transactions(view: View) -> list[list[Operation]]:
     """Return the operations of each transaction, in the order in which they began."""
-    found: dict[str, list[Operation]] = {}
-    for each in view.operations:
-        if each.transaction is not None:
-            found.setdefault(each.transaction, []).append(each)
-    return list(found.values())
+    by_name: dict[str, list[Operation]] = {}
+    for operation in view.operations:
+        if operation.transaction is not None:
+            by_name.setdefault(operation.transaction, []).append(operation)
+    return list(by_name.values())
 
 
 def applies(view: View) -> bool:
-    return any(each.transaction is not None for each in view.operations)
+    return any(operation.transaction is not None for operation in view.operations)
 
 
 def promised(view: View) -> Level:
-    """Return the level that transactions are to keep.
+    """Return the isolation level that the backend guarantees in this run.
 
-    A read that may be late shows one moment all the same: it takes nothing but the time.
+    A possibly stale read still sees a consistent snapshot, so it gives up only real-time order.
     """
     promises = view.history.promises
     if not promises.transactions or not promises.isolation:
         return Level.NONE
-    late = any(each.consistency == "local" for each in view.operations)
+    may_be_stale = any(operation.consistency == "local" for operation in view.operations)
     level = Level.of(promises.isolation)
     if not view.once(promises_durability):
-        return min(level, Level.READ_ATOMIC)  # who comes after a lost one has not seen its updates
-    strict = level is Level.SERIALIZABLE and promises.fresh and not late
+        return min(level, Level.READ_ATOMIC)  # later transactions miss a lost one's updates
+    strict = level is Level.SERIALIZABLE and promises.fresh and not may_be_stale
     return Level.STRICT_SERIALIZABLE if strict else level
 
 
 def holds(view: View, level: Level) -> bool:
-    """Return whether transactions are to keep ``level``, or a stronger one."""
+    """Return whether the backend guarantees ``level`` or a stronger one."""
     return view.once(promised) >= level
 
 
 def _judge(view: View) -> Finding:
-    history = Transactions([_transaction(view, each) for each in view.once(transactions)])
+    history = Transactions(
+        [_transaction(view, operations) for operations in view.once(transactions)]
+    )
     level = view.once(promised)
-    found = judge_transactions(history, level or None)
-    beside = f"; promised was {level.words}" if found.violations and level else ""
+    result = judge_transactions(history, level or None)
+    suffix = f"; promised was {level.words}" if result.violations and level else ""
     finding = Finding(
         CHECK.name,
         CHECK.title,
-        found.verdict,
-        f"{found.summary}{beside}",
-        coverage(view, reads=True, judged=found.coverage.judged),
-        found.witnesses,
-        found.violations,
+        result.verdict,
+        f"{result.summary}{suffix}",
+        coverage(view, reads=True, judged=result.coverage.judged),
+        result.witnesses,
+        result.violations,
         level > Level.NONE,
-        {"levels_held": sum(each is Verdict.VALID for each in found.levels.values())},
+        {"levels_held": sum(verdict is Verdict.VALID for verdict in result.levels.values())},
     )
-    finding.coverage.notes += found.coverage.notes
-    finding.reason = found.reason
+    finding.coverage.notes += result.coverage.notes
+    finding.reason = result.reason
     return finding
 
 
 def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
-    """Return a transaction whose values are the names of the writes that it read and made."""
+    """Return a transaction whose values are the ids of the writes that it read and made."""
     first, outcome = operations[0], _outcome(operations)
     known = outcome is Outcome.OK
     actions: list[Action] = []
-    for each in operations:
-        if each.kind.is_write:
-            actions.append((WRITE, each.key, each.write_id))
+    for operation in operations:
+        if operation.kind.is_write:
+            actions.append((WRITE, operation.key, operation.write_id))
         else:
-            seen = next((version.write_id for version in each.live), None)
-            actions.append((READ, each.key, seen if known else UNREAD))
-    ends = [NEVER if each.complete_ns is None else each.complete_ns for each in operations]
+            seen = next((version.write_id for version in operation.live), None)
+            actions.append((READ, operation.key, seen if known else UNREAD))
+    ends = [
+        NEVER if operation.complete_ns is None else operation.complete_ns
+        for operation in operations
+    ]
     return Transaction(
         first.client,
         actions,
@@ -96,9 +102,9 @@ def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
 
 
 def _outcome(operations: Iterable[Operation]) -> Outcome:
-    """Return whether a transaction took effect. Refused reads and writes did not."""
-    reads = {each.outcome for each in operations if not each.kind.is_write}
-    writes = {each.outcome for each in operations if each.kind.is_write}
+    """Return the outcome of a transaction; rejected reads and writes did not take effect."""
+    reads = {operation.outcome for operation in operations if not operation.kind.is_write}
+    writes = {operation.outcome for operation in operations if operation.kind.is_write}
     if len(writes or reads) == 1:
         return (writes or reads).pop()
     return Outcome.UNKNOWN if writes else Outcome.FAIL

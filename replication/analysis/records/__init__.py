@@ -1,1 +1,1 @@
-"""The records that findings are made of, by subject: ``pictures``, ``data``, ``service``."""
+"""Dataclasses that make up the findings, by subject: ``pictures``, ``data``, ``service``."""

@@ -1,4 +1,4 @@
-"""What became of the data: conflicts, stale reads, convergence."""
+"""Findings about the data: conflicts, stale reads, convergence and replication lag."""
 
 from dataclasses import dataclass, field
 from typing import Any
@@ -8,13 +8,13 @@ from replication.analysis.records.pictures import SpaceTime
 
 @dataclass(slots=True)
 class Conflict:
-    """Concurrent versions of one key, and how they ended."""
+    """Concurrent versions of one key, and how the conflict ended."""
 
     key: str
     at_ns: int
     node: str | None
-    versions: list[dict[str, Any]]  # write_id, dot, client, value, node that coordinated
-    ended: str  # "left as siblings" | "resolved by <write id>" | "merged on read" | "dropped"
+    versions: list[dict[str, Any]]  # concurrent versions: write_id, dot, client, value, coordinator
+    ended: str  # "left as siblings", "resolved by <write id>", "dropped" or "dropped by timestamp"
     ended_at_ns: int | None = None
 
 
@@ -27,44 +27,44 @@ class VanishedWrite:
     value: str | None
     acknowledged_ns: int
     acknowledged_by: str | None
-    why: str  # in words
-    winner: str | None = None  # write id that stands in its place
-    cause: str = ""  # "clock skew", "tie", ... (``checks.conflicts``)
+    why: str  # explanation of how the write was lost
+    winner: str | None = None  # id of the write that replaced it
+    cause: str = ""  # cause of the loss: "clock skew", "tie", "concurrent", ...
 
 
 @dataclass(slots=True)
 class PairedWrite:
-    """One of two concurrent writes: client, node, time, and what its writer had read."""
+    """One of two concurrent writes: id, node, times and causal context."""
 
     write_id: str
     node: str | None
     begun_ns: int
     ended_ns: int | None
     outcome: str
-    context: list[str]  # write ids that its writer had read
+    context: list[str]  # ids of the writes that the writer had read
 
 
 @dataclass(slots=True)
 class ConcurrentPair:
-    """Two writes of a key that had not seen each other."""
+    """Two writes of one key, neither of which had seen the other."""
 
     key: str
     first: PairedWrite
-    second: PairedWrite  # began later
-    apart_ns: int | None  # from the end of the first to the begin of the second; None: overlapped
+    second: PairedWrite  # the write that began later
+    apart_ns: int | None  # gap between the two writes; None: they overlapped
     became: str
 
 
 @dataclass(slots=True)
 class AppearedWrite:
-    """A write that took effect although its client was told that it failed, or nothing."""
+    """A write that took effect although its client got an error or no response."""
 
     write_id: str
     key: str
-    outcome: str  # "fail" or "unknown"
+    outcome: str  # outcome that the client saw: "fail" or "unknown"
     error: str | None
-    told_ns: int | None  # when the client gave up
-    seen_ns: int | None  # end of the first read that returned it; None: only a replica held it
+    told_ns: int | None  # time at which the client gave up on the write
+    seen_ns: int | None  # end of the first read that returned the write; None: stored, never read
 
 
 @dataclass(slots=True)
@@ -74,17 +74,17 @@ class ConflictingKey:
     sibling_sets: int = 0
     sibling_count_max: int = 0
     vanished: int = 0
-    undone: int = 0  # deletes that an old copy undid after they were purged, as nodes tell
+    undone: int = 0  # purged deletes that a stale replica undid, as reported by the nodes
     appeared: int = 0
     stale_reads: int = 0
-    differs: bool = False  # its replicas still differed at the end
+    differs: bool = False  # whether the key's replicas still differed at the end of the run
 
 
 @dataclass(slots=True)
 class ConflictLedger:
-    concurrent_writes: int = 0  # acknowledged, with neither writer aware of the other
+    concurrent_writes: int = 0  # acknowledged writes that overlapped another client's write
     sibling_sets: int = 0
-    siblings_at_end: int = 0  # keys that still hold more than one version
+    siblings_at_end: int = 0  # keys that have siblings at the end of the run
     sibling_count_max: int = 0
     resolved: int = 0
     dropped_by_timestamp: int = 0
@@ -93,35 +93,35 @@ class ConflictLedger:
     lost_update_count: int | None = None  # None: the workload has no counters, sets or lists
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
     vanished: list[VanishedWrite] = field(default_factory=list)  # the first 100
-    vanished_count: int | None = None  # None: a put openly replaces what it finds
+    vanished_count: int | None = None  # writes lost in conflicts; None: puts overwrite by design
     conflicts: list[Conflict] = field(default_factory=list)  # the first 100
     pair_count: int = 0
     pairs: list[ConcurrentPair] = field(default_factory=list)  # the first 100
-    ended: dict[str, int] = field(default_factory=dict)  # how sibling sets ended -> how many
-    resolvers: dict[str, int] = field(default_factory=dict)  # client -> sets that it resolved
+    ended: dict[str, int] = field(default_factory=dict)  # sibling sets by how they ended
+    resolvers: dict[str, int] = field(default_factory=dict)  # sibling sets resolved, by client
     vanished_by_cause: dict[str, int] = field(default_factory=dict)
     failed_visible: int = 0
     unknown_visible: int = 0
     appeared: list[AppearedWrite] = field(default_factory=list)  # the first 100
-    worst_keys: list[ConflictingKey] = field(default_factory=list)  # ten
-    open_sets: list[tuple[int, int]] = field(default_factory=list)  # (from when on, sibling sets)
-    repairs: dict[str, int] = field(default_factory=dict)  # (``analysis.upkeep``)
-    space_time: SpaceTime | None = None  # of the worst key
+    worst_keys: list[ConflictingKey] = field(default_factory=list)  # the ten most affected
+    open_sets: list[tuple[int, int]] = field(default_factory=list)  # (time, open sibling sets)
+    repairs: dict[str, int] = field(default_factory=dict)  # repair counters, summed over all nodes
+    space_time: SpaceTime | None = None  # space-time diagram of the most affected key
 
 
 @dataclass(slots=True)
 class VisibilityBin:
-    """Reads that began between two distances from the end of the newest write of their key."""
+    """Reads that began ``from_ms`` to ``to_ms`` after the newest write of their key had ended."""
 
     from_ms: float
     to_ms: float
     reads: int
     fresh: int
-    predicted: float | None  # None: nothing was predicted
+    predicted: float | None  # predicted fraction of fresh reads; None: no prediction
 
     @property
     def share(self) -> float:
-        """Return how many of the reads were fresh."""
+        """Return the fraction of reads that were fresh."""
         return self.fresh / self.reads
 
 
@@ -132,14 +132,14 @@ class Pbs:
     n: int
     r: int
     w: int
-    # Of the reads while nothing failed, by versions: the newest, one of the last two ...
-    within_predicted: list[float]  # lower bounds, by k - 1
+    # Fraction of the reads outside faults that returned one of the k newest versions, by k - 1.
+    within_predicted: list[float]  # lower bounds on P(read is within k versions), for k = 1, 2, ...
     within_measured: list[float]
     bins: list[VisibilityBin] = field(default_factory=list)
-    rmse: float | None = None  # over the bins with enough reads, as a share
-    rmse_by_chance: float | None = None  # what so many reads would differ by if all were true
-    drawn_from: dict[str, int] = field(default_factory=dict)  # leg -> delays measured
-    note: str = ""  # why there is no prediction
+    rmse: float | None = None  # RMS error of the predicted fraction of fresh reads, over large bins
+    rmse_by_chance: float | None = None  # RMS error expected from sampling noise alone
+    drawn_from: dict[str, int] = field(default_factory=dict)  # delay samples used, by message leg
+    note: str = ""  # reason why there is no staleness prediction
 
 
 @dataclass(slots=True)
@@ -148,9 +148,9 @@ class StaleRead:
     client: str
     key: str
     node: str | None
-    at_ns: int  # begun
+    at_ns: int  # invocation time of the read
     age_ns: int
-    returned: list[str]  # write ids
+    returned: list[str]  # ids of the writes that the read returned
 
 
 @dataclass(slots=True)
@@ -164,30 +164,30 @@ class Staleness:
     judged: int = 0
     stale: int = 0
     share: float | None = None
-    p50_age_ms: float | None = None  # of the stale ones
+    p50_age_ms: float | None = None  # median age of the stale reads
     p99_age_ms: float | None = None
     max_age_ms: float | None = None
-    worst: list[StaleRead] = field(default_factory=list)  # the oldest ten
+    worst: list[StaleRead] = field(default_factory=list)  # the ten stalest reads
 
 
 @dataclass(slots=True)
 class ConvergenceReport:
     heal_ns: int
-    converged_ns: int | None  # None: not while the run watched
+    converged_ns: int | None  # time at which the replicas converged; None: not within the run
     after_heal_ns: int | None
     keys: int = 0
     differing_at_heal: int | None = None
     differing_at_end: list[str] = field(default_factory=list)
-    watched: list[tuple[int, int]] = field(default_factory=list)  # (when, keys that differed)
+    watched: list[tuple[int, int]] = field(default_factory=list)  # (time, divergent keys) samples
 
 
 @dataclass(slots=True)
 class ReplicationLag:
     """Time from a write's acknowledgement until the last replica of its key has stored it."""
 
-    writes: int  # in the sample
+    writes: int  # writes sampled for replication lag
     p50_ms: float
     p99_ms: float
     max_ms: float
-    unreplicated_share: float  # of writes that some replica had not stored when the run ended
-    lower_bounds: list[str] = field(default_factory=list)  # percentiles that depend on such writes
+    unreplicated_share: float  # fraction of sampled writes missing from a replica at the end
+    lower_bounds: list[str] = field(default_factory=list)  # percentiles that are lower bounds only

@@ -1,47 +1,47 @@
-"""What pictures are drawn from."""
+"""Input data of the report's diagrams."""
 
 from dataclasses import dataclass, field
 
 
 @dataclass(slots=True)
 class NodeMark:
-    """Something that a node reported at one moment."""
+    """A node event, drawn as a mark on the node's lane."""
 
     at_ns: int
     node: str
-    kind: str  # "pre-vote", "stood", "granted", "refused", "leads", "suspects", "siblings", ...
-    words: str  # a sentence without a full stop
-    sent_ns: int | None = None  # votes: when the candidate asked
-    sender: str | None = None  # votes: who asked
-    versions: list[str] = field(default_factory=list)  # write ids that it speaks of
+    kind: str  # event type: "pre-vote", "stood", "granted", "refused", "leads", "suspects", ...
+    words: str  # description of the event, without a full stop
+    sent_ns: int | None = None  # for a vote, the time at which the candidate requested it
+    sender: str | None = None  # for a vote, the candidate that requested it
+    versions: list[str] = field(default_factory=list)  # ids of the writes involved in the event
 
 
 @dataclass(slots=True)
 class OperationMark:
-    """One operation as a stretch of time on its client's lane."""
+    """One operation, drawn as an interval on its client's lane."""
 
     client: str
     kind: str
     outcome: str
-    start_ns: int  # invoked
-    end_ns: int  # completed, or the end of the picture
-    turned_ns: int | None  # when it was sent for the last time, if not for the first
-    node: str | None  # that answered last
+    start_ns: int  # invocation time
+    end_ns: int  # completion time, or the end of the diagram
+    turned_ns: int | None  # time of the last retry; None: no retry
+    node: str | None  # node that was contacted last
     attempts: int
     redirects: int
     words: str
-    replicas: list[str] = field(default_factory=list)  # whose answers counted
-    versions: list[str] = field(default_factory=list)  # write ids: written, or returned
-    context: list[str] = field(default_factory=list)  # writes: what they replaced
+    replicas: list[str] = field(default_factory=list)  # replicas that formed the quorum
+    versions: list[str] = field(default_factory=list)  # ids of the versions written or returned
+    context: list[str] = field(default_factory=list)  # for a write, ids of the writes it replaced
 
 
 @dataclass(slots=True)
 class FailoverPicture:
-    """The time around one fault, for every node and every client."""
+    """Timeline of all nodes and clients around one fault."""
 
     start_ns: int
     end_ns: int
-    election_start_ns: int | None  # the part to magnify; None: nobody stood
+    election_start_ns: int | None  # start of the magnified election; None: no election
     election_end_ns: int | None
     nodes: list[NodeMark] = field(default_factory=list)
     operations: list[OperationMark] = field(default_factory=list)
@@ -50,12 +50,12 @@ class FailoverPicture:
 
 @dataclass(slots=True)
 class SpaceTime:
-    """One key across clients and nodes: its writes, its reads, and the versions they saw."""
+    """Space-time diagram of one key: its writes, its reads and the versions they saw."""
 
     key: str
     end_ns: int
-    why: str  # why this key and this time were chosen
-    names: dict[str, str] = field(default_factory=dict)  # write id -> dot and value in words
+    why: str  # reason why this key and time were chosen
+    names: dict[str, str] = field(default_factory=dict)  # write id -> label with value and dot
     nodes: list[NodeMark] = field(default_factory=list)
     operations: list[OperationMark] = field(default_factory=list)
     left_out: str = ""
@@ -63,23 +63,23 @@ class SpaceTime:
 
 @dataclass(slots=True)
 class WitnessBar:
-    operation: int  # index in the history
+    operation: int  # index of the operation in the history
     client: str
     outcome: str
     start_ns: int
-    end_ns: int  # completed, or the end of the picture
-    open_end: bool  # it may have taken effect at any time after
-    words: str  # "put 'v9'", "read c1:4"
-    node: str | None  # that answered last
-    proof: bool  # whether it is one of the few that prove the violation
-    point_ns: int | None = None  # when it may have taken effect, in an order that explains it
+    end_ns: int  # completion time, or the end of the diagram
+    open_end: bool  # whether the operation may have taken effect at any later time
+    words: str  # label of the operation: "put 'v9'", "read c1:4"
+    node: str | None  # node that was contacted last
+    proof: bool  # whether the operation is part of the proof of the violation
+    point_ns: int | None = None  # a possible linearization point of the operation
 
 
 @dataclass(slots=True)
 class WitnessBand:
-    """A fault that lasted into the picture."""
+    """A fault that overlaps the time span of the diagram."""
 
-    fault: int  # number
+    fault: int  # number of the fault
     words: str
     start_ns: int
     end_ns: int

@@ -1,4 +1,4 @@
-"""How the service went: availability, failovers, upkeep."""
+"""Findings about the service: availability, failovers and background maintenance."""
 
 from dataclasses import dataclass, field
 
@@ -7,40 +7,40 @@ from replication.analysis.records.pictures import FailoverPicture
 
 @dataclass(slots=True)
 class Spread:
-    """How one piece of gossip spread: that a suspected node is alive."""
+    """Propagation of one gossip update: a suspected node's announcement that it is alive."""
 
-    node: str  # who said so of itself
+    node: str  # suspected node that announced it was alive
     incarnation: int
-    begun_ns: int  # when it said so
-    heard: int  # other nodes that learned it
-    of: int  # other living nodes
-    ended_ns: int | None = None  # the last of them knew; None: some never did while the run watched
-    last: str | None = None  # who that was
-    rounds: int | None = None  # begun until then
+    begun_ns: int  # time of the announcement
+    heard: int  # other live nodes that received the announcement
+    of: int  # other nodes that were live at the announcement
+    ended_ns: int | None = None  # time by which all live nodes knew; None: not within the run
+    last: str | None = None  # last node to receive the announcement
+    rounds: int | None = None  # gossip rounds begun until all live nodes knew
 
 
 @dataclass(slots=True)
 class Gossip:
-    """How many rounds gossip took, for news of the measured time.
+    """Rounds that gossip updates took to reach all nodes, during the measurement period.
 
-    In a round every node probes one other, and the two exchange news.
+    In a round every node probes one other, and the two exchange updates.
     """
 
     nodes: int
     round_ns: int
-    count: int  # pieces of news
-    unheard: int  # of them not known to all at the end
-    rounds_mean: float | None  # until all knew
+    count: int  # gossip updates observed
+    unheard: int  # gossip updates that had not reached all live nodes by the end
+    rounds_mean: float | None  # mean number of rounds until an update reached all live nodes
     rounds_worst: int | None
-    push_pull_rounds: float  # of the textbook's push-pull with as many nodes, computed with sets
-    push_pull_ratio: float | None  # the mean over that
+    push_pull_rounds: float  # mean rounds of ideal push-pull gossip among as many nodes, simulated
+    push_pull_ratio: float | None  # measured mean rounds divided by those of ideal push-pull
     log2_nodes: float
     spreads: list[Spread] = field(default_factory=list)  # the first 100
 
 
 @dataclass(slots=True)
 class Percentiles:
-    """Latencies from the intended start, milliseconds; None where nothing completed."""
+    """Latencies in milliseconds from the intended start; None if no operation completed."""
 
     count: int = 0
     p50_ms: float | None = None
@@ -52,13 +52,13 @@ class Percentiles:
 
 @dataclass(slots=True)
 class Upkeep:
-    """Work that shared nodes and links with the clients, and the latencies meanwhile."""
+    """Background work that competed with the workload, and client latencies during it."""
 
     start_ns: int
     end_ns: int
     duration_ns: int
-    during: Percentiles  # of all acknowledged operations
-    before: Percentiles  # while measuring, before any fault
+    during: Percentiles  # latencies of the acknowledged operations during the work
+    before: Percentiles  # baseline: latencies between the warm-up and the first fault
 
 
 @dataclass(slots=True)
@@ -68,28 +68,28 @@ class SnapshotInstall(Upkeep):
     node: str
     sender: str
     index: int
-    bytes: int  # of the snapshot
-    bytes_sent: int | None = None  # repetitions included; None: its sender did not tell
+    bytes: int  # size of the snapshot
+    bytes_sent: int | None = None  # bytes sent, including retransmissions; None: not reported
 
 
 @dataclass(slots=True)
 class Handoff(Upkeep):
-    """The hints for a node that was away, from its return until the last was acknowledged."""
+    """Hinted handoff to a node, from its return until the last hint was acknowledged."""
 
     node: str
     hints: int
     bytes: int
-    senders: int  # nodes that had kept them
-    refused: dict[str, int] = field(default_factory=dict)  # reason -> hints that were not kept
+    senders: int  # nodes that delivered stored hints
+    refused: dict[str, int] = field(default_factory=dict)  # hints that were not stored, by reason
     refused_count: int = 0
 
 
 @dataclass(slots=True)
 class MemberChange(Upkeep):
-    """A node that joined, left or was replaced, from the request until all had moved."""
+    """A node joining, leaving or being replaced, from the request until all data had moved."""
 
     words: str
-    keys: int | None = None  # that moved, as far as nodes tell
+    keys: int | None = None  # keys moved; None: not reported by the nodes
     bytes: int | None = None
 
 
@@ -101,49 +101,49 @@ class Availability:
     ok: int = 0
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # of those that were invoked while measuring
-    longest_outage_ns: int | None = None  # requests were due, and none was served; 0: no outage
-    outage_start_ns: int | None = None  # of the longest
+    ok_share: float | None = None  # success rate of the group's requests after the warm-up
+    longest_outage_ns: int | None = None  # longest time with requests due and none served; 0: none
+    outage_start_ns: int | None = None  # start of the longest outage
     outage_resolution_ns: int | None = None  # the shortest outage that the workload can show
     due: int | None = None  # all requests of the group
-    unserved: int | None = None  # failed or timed out, other than rejected compare-and-sets
-    unavailable_buckets: int = 0  # of 100 ms, with operations that ended and none acknowledged
+    unserved: int | None = None  # failed or timed-out requests, except rejected compare-and-sets
+    unavailable_buckets: int = 0  # 100 ms buckets in which operations ended but none succeeded
     # (ok, fail, unknown) per 100 ms
     buckets: list[tuple[int, int, int]] = field(default_factory=list)
 
 
 @dataclass(slots=True)
 class FailoverStep:
-    """One line of the failover ledger: what happened, when, how long after the fault."""
+    """One step of a failover, with its time and its delay after the fault."""
 
-    name: str  # "detected", "elected", "first acknowledged write", "back to 95 %"
-    at_ns: int | None  # None: it was not seen
+    name: str  # failover step: "detected", "elected", "first acknowledged write", "back to 95 %"
+    at_ns: int | None  # time of the step; None: not observed
     after_fault_ns: int | None
     detail: str = ""
 
 
 @dataclass(slots=True)
 class FailoverPrediction:
-    """What the timeouts predict for a failover (``replication.analysis.failover``)."""
+    """Failover times predicted from the timeouts (``replication.analysis.failover``)."""
 
-    detected_ns: int  # the mean
-    detected_low_ns: int  # one in twenty is noticed sooner
-    detected_high_ns: int  # one in twenty is noticed later
-    elected_ns: int | None  # None: no write before the fault tells how long a round of votes takes
-    followers: int  # whose timeouts race: those that come first by priority
-    timeout_min_ns: int  # theirs
+    detected_ns: int  # predicted mean time to detect the leader's failure
+    detected_low_ns: int  # 5th percentile of the predicted detection time
+    detected_high_ns: int  # 95th percentile of the predicted detection time
+    elected_ns: int | None  # predicted time to a new leader; None: vote round duration unknown
+    followers: int  # followers whose election timeouts race: those of the highest priority
+    timeout_min_ns: int  # minimum election timeout of the racing followers
     timeout_max_ns: int
     heartbeat_ns: int
-    rounds: int  # of votes; 0: no vote decides, so no election is predicted
-    round_ns: int | None  # the median write before the fault
-    heard_ns: int = 0  # the mean time since they last heard of the leader
-    write_gap_ns: int | None = None  # between writes before the fault: each a word of the leader
-    resigned_ns: int = 0  # when a leader that hears nobody gives up
+    rounds: int  # voting rounds per election; 0: no voting, so no election is predicted
+    round_ns: int | None  # duration of a voting round: the median write latency before the fault
+    heard_ns: int = 0  # mean time from the leader's last message to the fault
+    write_gap_ns: int | None = None  # mean interval between writes before the fault
+    resigned_ns: int = 0  # time until a leader that receives no messages steps down
 
 
 @dataclass(slots=True)
 class PartitionSide:
-    name: str  # "n1, n2 and c1"
+    name: str  # nodes and clients on this side of the partition: "n1, n2 and c1"
     ok: int = 0
     failed: int = 0
     unknown: int = 0
@@ -160,21 +160,21 @@ class SplitBrain:
     new_term: int
     start_ns: int
     end_ns: int
-    old_writes: int  # acknowledged by the old leader although the new one had acknowledged already
-    new_writes: int  # acknowledged by the new leader in the interval
-    lost_count: int = 0  # of the old leader's
-    lost: list[str] = field(default_factory=list)  # their write ids, the first 1,000
+    old_writes: int  # writes the old leader acknowledged after the new leader's first one
+    new_writes: int  # writes the new leader acknowledged during the split brain
+    lost_count: int = 0  # lost writes among those the old leader acknowledged in the split brain
+    lost: list[str] = field(default_factory=list)  # ids of the first 1,000 lost writes
 
 
 @dataclass(slots=True)
 class LeasePeriod:
-    """A time in which a leader could answer reads by its clock alone, by its own report."""
+    """A period in which a leader reported holding a lease, which lets it serve reads locally."""
 
     node: str
     term: int
     start_ns: int
-    end_ns: int | None = None  # when the node noticed; None: held to the end
-    why: str = ""  # it ended
+    end_ns: int | None = None  # time the node noticed the lease's end; None: held to the end
+    why: str = ""  # reason why the lease ended
 
 
 @dataclass(slots=True)
@@ -186,56 +186,56 @@ class StandbyNote:
 
 @dataclass(slots=True)
 class Leadership:
-    elections: int = 0  # that entered a term
-    needless: int = 0  # of these, those without a fault on the last leader
-    pre_votes: int = 0  # rounds in which a node only asked whether it could win
+    elections: int = 0  # elections that started a term (pre-votes excluded)
+    needless: int = 0  # elections although no fault had affected the previous leader
+    pre_votes: int = 0  # pre-vote rounds, in which a node only asked whether it could win
     split_votes: int = 0
-    terms: int = 0  # burnt
-    changes: int = 0  # how often a node came to lead
+    terms: int = 0  # increase in the term number during the workload
+    changes: int = 0  # times that a node became leader
 
 
 @dataclass(slots=True)
 class Failover:
-    fault: int  # number
+    fault: int  # number of the fault
     words: str
     steps: list[FailoverStep] = field(default_factory=list)
-    write_outage_ns: int = 0  # longest one that the fault fell into or that began with it
+    write_outage_ns: int = 0  # longest write outage that overlapped the fault
     read_outage_ns: int = 0
     failed: int = 0
     unknown: int = 0
     redirected: int = 0
     elections: int = 0
     terms: int = 0
-    truncated_entries: int | None = None  # dropped by a returning leader; None: nobody led
-    truncated_acknowledged: int | None = None  # of them acknowledged: must be 0 for Raft
-    old_leader_returned_ns: int | None = None  # when it was a follower of the new one
-    old_leader_returned_after_ns: int | None = None  # the fault
-    left_the_leader_alone: bool = False  # the fault did not touch a leader: no failover was due
-    dropped_acknowledged: list[str] = field(default_factory=list)  # ids, the first 1,000
+    truncated_entries: int | None = None  # log entries the old leader dropped; None: no leader hit
+    truncated_acknowledged: int | None = None  # acknowledged writes truncated; must be 0 for Raft
+    old_leader_returned_ns: int | None = None  # time the old leader rejoined as a follower
+    old_leader_returned_after_ns: int | None = None  # from the fault to the old leader's rejoining
+    left_the_leader_alone: bool = False  # the fault affected no leader, so no failover was needed
+    dropped_acknowledged: list[str] = field(default_factory=list)  # first 1,000 truncated write ids
     old_leader: str | None = None
-    pre_votes: int = 0  # rounds in which a node only asked whether it could win
-    split_votes: int = 0  # terms that somebody stood for and nobody won
+    pre_votes: int = 0  # pre-vote rounds, in which a node only asked whether it could win
+    split_votes: int = 0  # terms that had a candidate but no winner
     by_side: list[PartitionSide] = field(default_factory=list)
     prediction: FailoverPrediction | None = None
-    took_the_majority: bool = False  # the leader itself was well, and had too few to lead
-    handed_over: bool = False  # the leader asked another to stand: no timeout had to pass
+    took_the_majority: bool = False  # the leader stayed healthy but lost its majority
+    handed_over: bool = False  # leadership was transferred, without waiting for a timeout
     picture: FailoverPicture | None = None
 
 
 @dataclass(slots=True)
 class RolePeriod:
-    """The role of one node during some time, for the strip in the page."""
+    """The role of one node during an interval, for the report's role timeline."""
 
     node: str
     start_ns: int
     end_ns: int
-    role: str  # follower, candidate, leader, replica, down, paused
+    role: str  # role of the node: follower, candidate, leader, replica, down or paused
     term: int = 0
 
 
 @dataclass(slots=True)
 class LatencyPoint:
-    """One operation in the latency plot; thinned out evenly above a limit, said in ``thinned``."""
+    """One operation in the latency plot; large runs are evenly downsampled (see ``thinned``)."""
 
     at_ns: int
     latency_ms: float

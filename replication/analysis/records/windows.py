@@ -20,23 +20,23 @@ class RequestMetrics:
 
     due: int = 0
     ok: int = 0
-    late: int = 0  # blocked by the fault, and acknowledged after it had ended; not part of ok
+    late: int = 0  # requests blocked by the fault and acknowledged after it ended; not part of ok
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # ok divided by due
-    latency: Percentiles = field(default_factory=Percentiles)  # of ok and late requests
+    ok_share: float | None = None  # success rate: ok divided by due
+    latency: Percentiles = field(default_factory=Percentiles)  # of the ok and late requests
 
 
 @dataclass(slots=True)
 class WindowMetrics:
-    """What one group of clients saw before, during or after a fault."""
+    """Metrics of one group of clients before, during or after a fault."""
 
-    name: str  # in paths: "during", "before fault 2", "during fault 1 minority side"
-    fault: int  # its number; 0: all faults together
-    period: str  # "before", "during" or "after"
-    clients: str  # "all clients", a region, or a side of the partition
+    name: str  # name in metric paths: "during", "before fault 2", "during fault 1 minority side"
+    fault: int  # number of the fault; 0: all faults together
+    period: str  # position relative to the fault: "before", "during" or "after"
+    clients: str  # client group: "all clients", a region, or a side of the partition
     duration_ns: int
     reads: RequestMetrics
     writes: RequestMetrics
-    stale_reads: int | None = None  # None: the workload cannot show them
+    stale_reads: int | None = None  # stale reads in the window; None: the workload cannot show them
     conflicts: int | None = None  # writes that became a sibling of an earlier one

@@ -1,9 +1,9 @@
-"""What happened in a run.
+"""The recorded history of a run.
 
 record   operations, node events and faults on one clock
-files    the same on disk
-delays   how long messages took, one way
-steps    of a simulated run, recorded on demand: which message led to which
+files    the on-disk format
+delays   one-way message delays
+steps    optional trace of a simulated run: which message caused which
 """
 
 from replication.history.record import (

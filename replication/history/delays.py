@@ -1,15 +1,15 @@
-"""How long the legs of operations take, one way: PBS predicts from it (``analysis.staleness``).
+"""One-way delays of each leg of an operation, the input of PBS (``analysis.staleness``).
 
-Nodes send each other probes, small messages that only note when they came how far. Both ends of a
-probe are read on one clock: the virtual one of a simulation, or the monotonic one of the machine
-that all processes of a run share.
+Nodes send each other probes: small messages that only collect a timestamp at each stage. Both ends
+of a probe use one clock: the virtual clock of a simulation, or the machine's monotonic clock, which
+all processes of a run share.
 
-A busy node takes a copy and a read that wait for it in the order in which they came. So ``write``,
-``read`` and ``forward``, which race each other, end when the message was on its way to the node's
-queue; ``queue`` is the rest.
+A busy node handles queued replica writes and reads in arrival order. So the legs that race each
+other (``write``, ``read`` and ``forward``) end when the message is sent to the node's queue;
+``queue`` is the remaining delay.
 
-A replica acknowledges a copy when that is on its disk, the coordinator its own copy too: ``own`` is
-how long that takes, since the copies for the others have left.
+A replica acknowledges a write once it is on disk, and so does the coordinator for its local copy:
+``own`` is the duration of that local write, from when the write was sent to the other replicas.
 """
 
 from collections.abc import Iterable, Mapping, Sequence
@@ -20,12 +20,12 @@ from replication.v1 import peer_pb2
 
 Spans = Mapping[str, Sequence[tuple[int, int]]]  # leg -> (begin, end) of each delay
 
-SAMPLES_MAX = 4_000  # of each leg in a history
+SAMPLES_MAX = 4_000  # per leg in a history
 
 
 def legs(probes: Iterable[peer_pb2.Probe], zero_ns: int = 0) -> dict[str, list[tuple[int, int]]]:
-    """Return (begin, end) of each leg by each probe, in nanoseconds after ``zero_ns``."""
-    found: dict[str, list[tuple[int, int]]] = {}
+    """Return (begin, end) of each leg of each probe, in nanoseconds after ``zero_ns``."""
+    spans: dict[str, list[tuple[int, int]]] = {}
     for probe in sorted(probes, key=lambda probe: probe.taken_ns):
         decided, left, sent, taken = probe.decided_ns, probe.left_ns, probe.sent_ns, probe.taken_ns
         synced = probe.sync_begin_ns, probe.sync_end_ns
@@ -39,44 +39,52 @@ def legs(probes: Iterable[peer_pb2.Probe], zero_ns: int = 0) -> dict[str, list[t
             ("own", *synced),
             ("queue", sent, taken),
         ):
-            found.setdefault(leg, []).append((begin - zero_ns, end - zero_ns))
-    return found
+            spans.setdefault(leg, []).append((begin - zero_ns, end - zero_ns))
+    return spans
 
 
 def fault_windows(history: History) -> list[tuple[int, int]]:
     """Return (begin, end) of every fault; an unhealed one lasts to the end.
 
-    A fault of links disturbs from the moment at which the first node may have been told of it until
-    the last one says that it is over; what is judged by it lies strictly between.
+    The window of a link fault runs from the earliest moment at which a node may have applied it
+    until the last node reports its end. The interval used to assess the fault lies strictly inside.
     """
-    begun = sorted(each.injected_ns for each in history.faults if each.injected_ns is not None)
-    told = [each.time_ns for each in history.events if each.name == "link_faults_changed"]
+    injections = sorted(
+        fault.injected_ns for fault in history.faults if fault.injected_ns is not None
+    )
+    link_changes = [
+        event.time_ns for event in history.events if event.name == "link_faults_changed"
+    ]
     windows = []
     for fault in history.faults:
         if fault.injected_ns is not None:
             end_ns = history.heal_ns if fault.healed_ns is None else fault.healed_ns
-            following = min((each for each in begun if each > end_ns), default=inf)
-            late = [each for each in told if end_ns < each < following]
+            following = min((at_ns for at_ns in injections if at_ns > end_ns), default=inf)
+            late = [at_ns for at_ns in link_changes if end_ns < at_ns < following]
             windows.append((min(fault.planned_ns, fault.injected_ns), max([end_ns, *late])))
     return windows
 
 
 def undisturbed(spans: Spans, windows: Sequence[tuple[float, float]]) -> dict[str, list[int]]:
-    """Return leg -> delays, without those during ``windows``, and of many an even selection.
+    """Return the delays by leg, without those that overlap ``windows``, evenly downsampled.
 
-    A leg without any is left out.
+    Legs without delays are omitted.
     """
-    found = {
+    delays = {
         leg: [
             end_ns - begin_ns
-            for begin_ns, end_ns in each
+            for begin_ns, end_ns in leg_spans
             if not any(begin_ns <= last and first <= end_ns for first, last in windows)
         ]
-        for leg, each in spans.items()
+        for leg, leg_spans in spans.items()
     }
-    return {leg: each[:: 1 + len(each) // SAMPLES_MAX] for leg, each in found.items() if each}
+    return {
+        leg: samples[:: 1 + len(samples) // SAMPLES_MAX]
+        for leg, samples in delays.items()
+        if samples
+    }
 
 
 def quiet_times(history: History) -> list[tuple[float, float]]:
-    """Return (begin, end) of what is no time to measure: every fault, and all but the load."""
+    """Return the intervals to exclude from measurement: faults, and times outside the workload."""
     return [(-inf, history.load_start_ns), *fault_windows(history), (history.load_end_ns, inf)]

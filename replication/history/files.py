@@ -1,8 +1,8 @@
-"""A history on disk: two files of JSON Lines in the folder of a side.
+"""The on-disk format of a history: two JSON Lines files in the folder of a side.
 
-``history.jsonl`` has a header, then operations and faults in the order in which they completed;
-``events.jsonl`` has the events of the nodes in order of time, as plain values. Histories of format
-1, which named no promises, and 2, without transactions, are read as well.
+``history.jsonl`` has a header, then operations and faults in order of completion; ``events.jsonl``
+has the node events in time order, as plain values. Formats 1 (without guarantees) and 2 (without
+transactions) can be read as well.
 """
 
 import json
@@ -29,14 +29,14 @@ def write_history(history: History, folder: Path) -> None:
 
 def _write_lines(path: Path, records: Iterable[object]) -> None:
     with path.open("w") as stream:
-        for each in records:
-            plain = msgspec.to_builtins  # of dataclasses, wherever they are
-            text = json.dumps(each, default=plain, separators=(",", ":"), ensure_ascii=False)
+        for record in records:
+            plain = msgspec.to_builtins  # converts dataclasses at any depth
+            text = json.dumps(record, default=plain, separators=(",", ":"), ensure_ascii=False)
             stream.write(text + "\n")
 
 
 def _records(history: History) -> Iterator[dict[str, Any]]:
-    header = {each.name: getattr(history, each.name) for each in fields(history)}
+    header = {field.name: getattr(history, field.name) for field in fields(history)}
     for name in ("operations", "faults", "events"):
         del header[name]
     yield {"type": "header", "format": FORMAT, **header}
@@ -49,10 +49,10 @@ def _records(history: History) -> Iterator[dict[str, Any]]:
 def _compact(operation: Operation) -> dict[str, Any]:
     """Return an operation without the fields that are at their default."""
     record = {}
-    for each in fields(operation):
-        value = getattr(operation, each.name)
-        if value is not None and value != [] and value != each.default:
-            record[each.name] = value
+    for field in fields(operation):
+        value = getattr(operation, field.name)
+        if value is not None and value != [] and value != field.default:
+            record[field.name] = value
     if operation.seen:
         seen = msgspec.to_builtins(operation.seen)
         record["seen"] = [
@@ -63,7 +63,7 @@ def _compact(operation: Operation) -> dict[str, Any]:
 
 
 def read_history(folder: Path) -> History:
-    """Read a stored history; raise ConfigError with the place of a mistake."""
+    """Read a stored history; raise ConfigError with the location of any error."""
     lines = _read_lines(folder / "history.jsonl")
     place, header = next(lines, ("", {}))
     if not place:
@@ -111,20 +111,21 @@ def _typed(place: str, record: dict[str, Any], kind: type[T]) -> T:
 
 
 def header_from(place: str, record: dict[str, Any]) -> History:
-    """Return the history that a header begins."""
+    """Return a history without operations, faults or events from its header record."""
     if record.get("format") == 1:
         record["promises"] = msgspec.to_builtins(_promises_of_format_1(record))
     return _typed(place, record, History)
 
 
 def operation_from(place: str, record: dict[str, Any]) -> Operation:
-    """Return the operation of a line."""
+    """Return the operation in one record of ``history.jsonl``."""
     return _typed(place, {"complete_ns": None, **record}, Operation)
 
 
 def _promises_of_format_1(record: dict[str, Any]) -> Promises:
     settings: dict[str, Any] = record["settings"]
-    # Which writes had been sent again in doubt was not recorded: without sessions it may be any.
+    # Format 1 does not record retries after an unknown outcome. Without sessions, any write may
+    # have been applied twice.
     durable = record.pop("lossless", True) and settings.get("sessions", True)
     if record.pop("single_register"):
         return Promises(
@@ -173,5 +174,5 @@ def _election_of_format_1(settings: dict[str, Any]) -> Election | None:
         timeout_max_ns=settings.get("election_timeout_max_ns", low_ns),
         rounds={None: 0, False: 1, True: 2}[settings.get("pre_vote")],
         resigns_after_ns=resigns_after_ns,
-        priority=tuple(each.strip() for each in priority if each.strip()),
+        priority=tuple(name.strip() for name in priority if name.strip()),
     )

@@ -1,9 +1,9 @@
-"""What happened: operations, node events and faults on one clock. Append-only, pure data.
+"""The history of a run: operations, node events and faults on one clock. Append-only, pure data.
 
 It is written by ``replication.runner``, on real processes or in virtual time, and read by
-``replication.analysis``, which cannot tell the two apart. All times are integer nanoseconds since
-the start of the run; the load begins at ``load_start_ns``.
-``replication.history.files`` knows how a side of a run lies on disk.
+``replication.analysis``, which cannot distinguish the two. All times are integer nanoseconds since
+the start of the run; the workload begins at ``load_start_ns``. ``replication.history.files``
+defines the on-disk format.
 """
 
 from dataclasses import dataclass, field
@@ -26,7 +26,7 @@ class OperationKind(StrEnum):
 
 
 class Outcome(StrEnum):
-    """The fate of an operation, as far as its client knows."""
+    """The outcome of an operation, as far as its client knows."""
 
     OK = "ok"
     FAIL = "fail"  # it did not and never will take effect
@@ -39,7 +39,7 @@ PRELOAD_CLIENT_PREFIX = "preload-"  # of the clients that write the initial data
 class Phase(StrEnum):
     """Which part of the run an operation belongs to."""
 
-    WARMUP = "warmup"  # judged by the checks, left out of every measure
+    WARMUP = "warmup"  # checked, but excluded from all metrics
     LOAD = "load"
     FINAL = "final"  # the reads of every key after healing and settling
 
@@ -48,48 +48,48 @@ class Phase(StrEnum):
 class SeenVersion:
     """One version that a read returned, or that a replica holds."""
 
-    write_id: str  # "client:sequence"
+    write_id: str  # id of the write that made the version: "client:sequence"
     tombstone: bool = False
-    dot: str | None = None  # "actor:counter"
+    dot: str | None = None  # dot of the version in a dotted version vector: "actor:counter"
     value: str | None = None
-    timestamp_ns: int | None = None  # lww: wall clock of the coordinator
+    timestamp_ns: int | None = None  # last-write-wins timestamp, from the coordinator's clock
 
 
 @dataclass(slots=True)
 class Operation:
     """One operation of one client, from its intended start to its outcome."""
 
-    index: int  # unique in this history, ascending by invocation
+    index: int  # number of the operation, unique in the history and ascending by invocation
     client: str
     kind: OperationKind
     key: str
     phase: Phase
-    intended_ns: int  # when the plan wanted it to start; latency counts from here
-    invoke_ns: int  # when it was handed to the client session
-    complete_ns: int | None  # None: the run ended first (outcome unknown, or fail for a read)
+    intended_ns: int  # scheduled start time; latency is measured from here
+    invoke_ns: int  # time at which the operation was handed to the client session
+    complete_ns: int | None  # completion time; None: the run ended first
     outcome: Outcome
-    value: str | None = None  # writes: what was written
-    expected: str | None = None  # compare-and-set: what the key had to hold; None = missing
-    write_id: str | None = None  # writes: "client:sequence"
-    update: str | None = None  # puts: "count" or "add"; the store applies the value to what it has
-    transaction: str | None = None  # its name: all of its operations have the same
-    based_on: list[str] = field(default_factory=list)  # writes: ids it replaces knowingly
-    seen: list[SeenVersion] = field(default_factory=list)  # ok reads
-    consistency: str | None = None  # asked for explicitly
-    replicas_asked: int = 0  # leaderless: the R or W asked for explicitly; 0: as the level says
-    node: str | None = None  # that answered last
+    value: str | None = None  # for a write, the value written
+    expected: str | None = None  # for a compare-and-set, the expected value; None: key absent
+    write_id: str | None = None  # for a write, its id: "client:sequence"
+    update: str | None = None  # for a put that the store applies as an update: "count" or "add"
+    transaction: str | None = None  # name of the transaction that the operation belongs to
+    based_on: list[str] = field(default_factory=list)  # ids of the writes that a write supersedes
+    seen: list[SeenVersion] = field(default_factory=list)  # versions returned by a successful read
+    consistency: str | None = None  # consistency level, if requested explicitly
+    replicas_asked: int = 0  # leaderless: explicit R or W; 0: set by the consistency level
+    node: str | None = None  # node that served the operation, or else was contacted last
     term: int | None = None
     log_index: int | None = None
-    replicas: list[str] = field(default_factory=list)  # leaderless: whose answers counted
-    fallbacks: list[str] = field(default_factory=list)  # those of `replicas` that stood in
-    dot: str | None = None  # writes, dvv
-    error: str | None = None  # class of the error (replication/errors.py)
+    replicas: list[str] = field(default_factory=list)  # leaderless: replicas that formed the quorum
+    fallbacks: list[str] = field(default_factory=list)  # fallback nodes in the (sloppy) quorum
+    dot: str | None = None  # for a write under dotted version vectors, its dot
+    error: str | None = None  # error class (replication/errors.py)
     message: str | None = None
     attempts: int = 1
     redirects: int = 0  # attempts that ended in NotLeader
-    repeats: int = 0  # writes: attempts after one that may have taken effect
-    turned_ns: int | None = None  # when the last attempt was sent, if it was not the first
-    first_node: str | None = None  # that the client asked first, if that is not `node`
+    repeats: int = 0  # for a write, retries after an attempt that may have taken effect
+    turned_ns: int | None = None  # time of the last retry; None: no retry
+    first_node: str | None = None  # node that was contacted first, if different from `node`
 
     @property
     def is_preload(self) -> bool:
@@ -98,42 +98,42 @@ class Operation:
 
     @property
     def live(self) -> list[SeenVersion]:
-        """The versions that it returned, tombstones left out."""
+        """The versions returned, without tombstones."""
         return [version for version in self.seen if not version.tombstone]
 
 
 @dataclass(slots=True)
 class NodeEvent:
-    """One transition that a node told of; ``fields`` as in protos/replication/v1/event.proto."""
+    """A state transition that a node reported; ``fields``: protos/replication/v1/event.proto."""
 
     time_ns: int
     node: str
-    name: str  # "role_changed", "election_started", ...
+    name: str  # event type: "role_changed", "election_started", ...
     fields: dict[str, Any] = field(default_factory=dict)
 
     def number(self, name: str) -> int:
-        """Return a field that counts something; 0 if the node left it out."""
+        """Return an integer field; 0 if the node omitted it."""
         return int(self.fields.get(name) or 0)
 
 
 @dataclass(slots=True)
 class FaultRecord:
-    """One fault: what was planned, what was done, and the evidence that it took effect."""
+    """One fault: its planned and actual times, and the evidence that it took effect."""
 
-    number: int  # position in the plan, from 1
-    kind: str  # "kill", "pause", "partition", ...
-    words: str  # "kill the leader (n3)"
+    number: int  # position of the fault in the plan, from 1
+    kind: str  # fault type: "kill", "pause", "partition", ...
+    words: str  # description of the fault: "kill the leader (n3)"
     planned_ns: int
-    injected_ns: int | None  # None: it could not be injected; `problem` says why
+    injected_ns: int | None  # injection time; None: injection failed, see `problem`
     healed_ns: int | None
-    nodes: list[str] = field(default_factory=list)  # killed, paused, or cut off
-    sides: list[list[str]] = field(default_factory=list)  # of a partition, clients included
-    evidence: list[str] = field(default_factory=list)  # sentences with numbers
-    effective: bool = False  # whether there is evidence that it took effect
+    nodes: list[str] = field(default_factory=list)  # nodes killed, paused or isolated
+    sides: list[list[str]] = field(default_factory=list)  # nodes and clients by partition side
+    evidence: list[str] = field(default_factory=list)  # observations that show the fault's effect
+    effective: bool = False  # whether there is evidence that the fault took effect
     problem: str | None = None
-    takes_down: bool = False  # its nodes were down until it was healed, or for good
-    momentary: bool = False  # over by itself (a restart, a command): it shows in what comes after
-    deafens: bool = False  # its nodes hear nobody and are heard: a one-way partition
+    takes_down: bool = False  # whether the fault's nodes were down until healing, or permanently
+    momentary: bool = False  # whether the fault ends by itself, like a restart or a command
+    deafens: bool = False  # one-way partition: the fault's nodes can send but not receive
 
 
 @dataclass(slots=True)
@@ -142,17 +142,17 @@ class ReplicaContents:
 
     node: str
     key: str
-    owner: bool  # this node is one that is to hold the key
+    owner: bool  # whether the node is a designated replica of the key
     versions: list[SeenVersion] = field(default_factory=list)
 
 
 @dataclass(slots=True)
 class ContentsSample:
-    """Whether all owners of every key held the same, at one moment while settling."""
+    """A comparison of the replicas of all keys, at one moment while the cluster settles."""
 
     time_ns: int
     keys: int
-    differing: list[str]  # keys that differ, or whose owners could not be asked
+    differing: list[str]  # keys whose replicas differ or could not be queried
     unreachable: list[str] = field(default_factory=list)  # nodes that did not answer
 
 
@@ -162,15 +162,15 @@ class LinkTotals:
     bytes: int = 0
     frames: int = 0
     dropped: int = 0
-    bytes_between_regions: int = 0  # of the bytes
+    bytes_between_regions: int = 0  # bytes sent between regions, included in the total
 
 
 @dataclass(slots=True)
 class LagSamples:
     """Replication lags of acknowledged writes (``replication.runner.lag``); empty: not observed."""
 
-    complete_ns: list[int] = field(default_factory=list)  # every replica stored the write
-    censored_ns: list[int] = field(default_factory=list)  # some never did: time to the run's end
+    complete_ns: list[int] = field(default_factory=list)  # lags of fully replicated writes
+    censored_ns: list[int] = field(default_factory=list)  # other writes: time to the end of the run
 
 
 SEND_LAG_NS_P99_MAX = 2_000_000  # above it, or above CPU_SHARE_MAX, a run is generator-bound
@@ -179,38 +179,39 @@ CPU_SHARE_MAX = 0.6
 
 @dataclass(slots=True)
 class DriverReport:
-    """How well the load driver kept to the plan.
+    """How closely the load driver followed the schedule.
 
-    The lag is that of operations which waited for the clock: how late the driver began them. Those
-    whose client was still busy with the one before are late because of the cluster.
+    The send lag is how late the driver began operations that were waiting for their scheduled time.
+    Operations whose client was still busy with the previous one are excluded, since the cluster
+    delayed them.
     """
 
     planned: int = 0
     sent: int = 0
     send_lag_ns_p50: int = 0
     send_lag_ns_p99: int = 0
-    cpu_share: float = 0.0  # of one core, while loading
+    cpu_share: float = 0.0  # fraction of one core that the load driver used during the workload
     generator_bound: bool = False
-    clients: int = 0  # that had times to keep to; 0: an operation began when the last had ended
+    clients: int = 0  # clients with a fixed schedule (open loop); 0: closed loop
 
 
-# Above it durations, rates and shares are those of the machine. Measured with busy loops beside 101
-# runs: up to 25 % none lost an operation to them; above 45 % most did, and latencies were ten times
-# those of a quiet machine, where the nodes wait for about 15 %.
+# Above this limit, durations, rates and percentages reflect the machine rather than the cluster.
+# Measured with busy loops competing with 101 runs: up to 25 % no run lost an operation; above 45 %
+# most did, and latencies were ten times those of an idle machine, where nodes wait about 15 %.
 WAITED_SHARE_MAX = 0.25
 
 
 @dataclass(slots=True)
 class MachineReport:
-    """For which share of the load processes were ready to run and had no core; None: not known."""
+    """CPU contention during the workload, as fractions of its duration; None: unknown."""
 
-    nodes_waited_share: float | None = None  # the mean of those that ran; real databases: None
-    driver_waited_share: float | None = None  # with the proxy between databases, if there is one
-    others_share: float | None = None  # of all cores, which programs outside of the run used
+    nodes_waited_share: float | None = None  # mean CPU wait fraction of nodes; real databases: None
+    driver_waited_share: float | None = None  # CPU wait fraction of the load driver and any proxy
+    others_share: float | None = None  # fraction of all cores used by programs outside the run
 
     @property
     def too_busy(self) -> bool:
-        """Whether times, rates and shares of this side say nothing about its cluster."""
+        """Whether CPU contention makes the times, rates and percentages of this side invalid."""
         waited = (self.nodes_waited_share or 0.0, self.driver_waited_share or 0.0)
         return max(waited) > WAITED_SHARE_MAX
 
@@ -219,32 +220,32 @@ class MachineReport:
 class History:
     family: str
     backend: str
-    title: str  # of the backend
+    title: str  # display name of the backend
     promises: Promises
     simulated: bool
     seed: int
     nodes: list[str]
     clients: dict[str, str]  # client -> its home node
     load_start_ns: int
-    measure_start_ns: int  # load_start_ns + warm-up
+    measure_start_ns: int  # start of measurement: load_start_ns plus the warm-up
     load_end_ns: int
-    heal_ns: int  # when all faults were healed and the load had ended
+    heal_ns: int  # time by which all faults were healed and the workload had ended
     settle_end_ns: int
-    regions: dict[str, str] = field(default_factory=dict)  # of nodes and clients, if there are any
-    closed_loop: bool = False  # clients ask again as soon as they are answered, not at set times
-    workload: str = "register"  # what values mean: register, counter, set, append (client.updates)
+    regions: dict[str, str] = field(default_factory=dict)  # node or client -> its region, if any
+    closed_loop: bool = False  # whether clients send on each response rather than on a schedule
+    workload: str = "register"  # data type of values: register, counter, set, append, ...
     read_modify_write: bool = False  # every write follows its client's read of the same key
-    # In a control run, (number, start, end) of each omitted fault, from the start of the load.
+    # In a control run, (number, start, end) of each omitted fault, relative to load_start_ns.
     control_windows: list[tuple[int, int, int]] | None = None
-    wall_start_ns: int = 0  # Unix time of time 0
+    wall_start_ns: int = 0  # Unix time at the start of the run
     settings: dict[str, Any] = field(default_factory=dict)
-    configuration: str = ""  # the settings that decide the result, for column heads
-    client_policy: dict[str, str] = field(default_factory=dict)  # see ``plan.client_policy``
+    configuration: str = ""  # summary of the settings that determine the result, for column headers
+    client_policy: dict[str, str] = field(default_factory=dict)  # client routing and retry policy
     interrupted: bool = False
-    problems: list[str] = field(default_factory=list)  # what broke the run itself
-    conditions: str = ""  # of a real database: who fails over, and what is not at its default
-    polled_every_ns: int = 0  # who leads, of nodes that told of nothing by themselves; 0: they did
-    simulated_disks: bool = False  # of a real database: they answer a sync at once
+    problems: list[str] = field(default_factory=list)  # errors that broke the run itself
+    conditions: str = ""  # for a real database: its failover mechanism and non-default settings
+    polled_every_ns: int = 0  # interval of polling for the leader; 0: nodes report their own events
+    simulated_disks: bool = False  # whether a real database ran on disks that sync instantly
     fdatasync_ns_p50: int | None = None
     fdatasync_ns_p99: int | None = None
     driver: DriverReport = field(default_factory=DriverReport)
@@ -260,4 +261,4 @@ class History:
     faults: list[FaultRecord] = field(default_factory=list)
     events: list[NodeEvent] = field(default_factory=list)
     samples: list[ContentsSample] = field(default_factory=list)
-    contents: list[ReplicaContents] = field(default_factory=list)  # at the very end
+    contents: list[ReplicaContents] = field(default_factory=list)  # replica state at the end

@@ -1,6 +1,6 @@
-"""The steps of a simulated run, recorded on demand, and the few of them that a page shows.
+"""The steps of a simulated run, recorded on demand, and the excerpt that a report shows.
 
-Texts may name a version by its write between ``⟦`` and ``⟧``: pages show it as a coloured letter.
+Texts may name a version by its write id between ``⟦`` and ``⟧``; reports show a coloured letter.
 """
 
 from collections.abc import Sequence
@@ -10,20 +10,20 @@ from typing import Any, Literal
 
 @dataclass(slots=True, eq=False)
 class Message:
-    """What one node or client sent to another: a question, an answer, or a word among nodes."""
+    """A client request, a response, or a message between nodes."""
 
     number: int
     sender: str
     receiver: str
     left_ns: int
     body: Any
-    arrivals: list[int] = field(default_factory=list)  # none: it was lost. Copies arrive too
-    told: bool = False  # it has left its sender
-    keys: Sequence[str] = ()  # of a client's question
+    arrivals: list[int] = field(default_factory=list)  # one time per delivery; empty: it was lost
+    told: bool = False  # whether it has left its sender
+    keys: Sequence[str] = ()  # of a client request
 
     @property
     def content(self) -> bytes:
-        """What it says, to tell whether it was said before."""
+        """The serialized body, used to detect repeated messages."""
         return bytes(self.body.SerializeToString(deterministic=True))
 
 
@@ -35,19 +35,19 @@ class Step:
     at_ns: int
     node: str
     took: Message | None = None
-    timers: tuple[str, ...] = ()  # that ran out
+    timers: tuple[str, ...] = ()  # timers that expired
     starts: bool = False
-    role: str = ""  # what it became: "leads term 2"
+    role: str = ""  # the node's new role: "leads term 2"
     sent: list[Message] = field(default_factory=list)  # to nodes
     answers: list[Message] = field(default_factory=list)  # to clients
-    holds: dict[tuple[str, str], tuple[str, ...]] = field(  # what changed since it was looked at
+    holds: dict[tuple[str, str], tuple[str, ...]] = field(  # changes since the last sample
         default_factory=dict  # (node, key) -> versions
     )
 
 
 @dataclass(slots=True)
 class Arrow:
-    """A message in a picture. ``since`` and ``until`` are rows; None: before, or never."""
+    """A message in a diagram. ``since`` and ``until`` are rows; None: earlier, or never."""
 
     sender: str
     receiver: str
@@ -60,22 +60,22 @@ class Arrow:
 
 @dataclass(slots=True)
 class Row:
-    """One step, or something that befell a node, with what a reader wants to know of it."""
+    """One row of a trace: a step of a node or an external event, with its details."""
 
     at_ns: int
     node: str
     words: str
-    label: str = ""  # beside the node, where no arrow says it
-    content: list[tuple[str, str]] = field(default_factory=list)  # of the message that it took
-    changes: list[tuple[str, str, str]] = field(default_factory=list)  # (what, before, now)
+    label: str = ""  # shown next to the node if no arrow describes the step
+    content: list[tuple[str, str]] = field(default_factory=list)  # of the message received
+    changes: list[tuple[str, str, str]] = field(default_factory=list)  # (name, old, new)
     state: list[tuple[str, str]] = field(default_factory=list)
-    code: str = ""  # the line that answered, or raised
+    code: str = ""  # the source line that responded or raised
     down: bool | None = None  # whether the node is down from here on, if that changes
 
 
 @dataclass(slots=True)
 class Trace:
-    """The few steps of a run that show why a promise broke."""
+    """The few steps of a run that show why a guarantee was violated."""
 
     headline: str
     words: str
@@ -86,10 +86,10 @@ class Trace:
     rows: list[Row]
     arrows: list[Arrow]
     holds: list[tuple[int, str, list[str]]]  # (row or -1, node, versions of the key from there on)
-    versions: dict[str, str] = field(default_factory=dict)  # in order of time -> "missed", "found"
-    groups: list[tuple[str, str, list[str]]] = field(default_factory=list)  # (words, kind, nodes)
-    title: str = ""  # of what was run
-    breaks: bool = True  # whether the last row does
+    versions: dict[str, str] = field(default_factory=dict)  # in time order -> "missed" or "found"
+    groups: list[tuple[str, str, list[str]]] = field(default_factory=list)  # (label, kind, nodes)
+    title: str = ""  # of the run
+    breaks: bool = True  # whether the last row violates the guarantee
     note: str = ""
-    down: list[str] = field(default_factory=list)  # nodes that were down when it began
-    origin_ns: int = 0  # when the load began
+    down: list[str] = field(default_factory=list)  # nodes that were down at the start of the trace
+    origin_ns: int = 0  # start of the workload

@@ -1,16 +1,16 @@
-"""A client: which node it asks, when it asks again, and what it knows at the end.
+"""The storage client: routing, retries, and the outcome of each operation.
 
     session       one client's routing and retries (pure): the same on real and on virtual nodes
-    requests      requests of planned operations, and what a history keeps of the responses (pure)
-    reading_back  who reads which key when all is healed (pure)
-    command       which node an operator's command goes to (pure)
+    requests      builds requests, and records responses in the history (pure)
+    reading_back  the final reads of all keys after healing (pure)
+    command       routing and retries of an operator's command (pure)
     grpc_client   attempts over gRPC: unary calls, or one ``Pipeline`` stream to each node
 
-The package imports none of them here: the pure part must not bring gRPC with it.
+This file imports none of them, so that importing the pure modules does not load gRPC.
 """
 
 import os
 
-# Nodes that go away are our daily bread: gRPC is not to report each of them on the terminal. It
-# reads this once, when it is first imported.
+# Node failures are routine here, so gRPC must not log each one to the terminal. gRPC reads this
+# variable once, when it is first imported.
 os.environ.setdefault("GRPC_VERBOSITY", "ERROR")

@@ -1,7 +1,8 @@
-"""Which node to ask for an operator's command, as a pure state machine.
+"""Routing and retries of an operator's command, as a pure state machine.
 
-The leader if one is known, the node that a refusal names, else all in turn. Unlike a client's
-write, a command of unknown fate is asked for again: adding a member twice adds one member.
+The command goes to the leader if one is known, then to the node that a rejection names, otherwise
+to all nodes round-robin. Unlike a client's write, a command with an unknown outcome is retried,
+since it is idempotent: adding a member twice adds one member.
 """
 
 from collections.abc import Iterable, Sequence
@@ -11,27 +12,27 @@ from replication.protocol import MILLISECOND_NS, NodeId
 from replication.v1 import control_pb2, event_pb2
 
 ATTEMPT_NS = 5_000 * MILLISECOND_NS  # for one node: data may have to be moved
-LIMIT_NS = 10_000 * MILLISECOND_NS  # for all of them together
+LIMIT_NS = 10_000 * MILLISECOND_NS  # for all attempts together
 PAUSE_NS = 50 * MILLISECOND_NS  # between two attempts: an election takes a few of them
 
 
 class CommandSession:
-    """One command, asked for until it is done, refused for good, or given up."""
+    """One command, retried until it succeeds, is permanently rejected, or is abandoned."""
 
     def __init__(
         self, nodes: Sequence[NodeId], first: NodeId | None, request: control_pb2.CommandRequest
     ) -> None:
-        """``nodes`` are asked in turn, ``first`` before them."""
+        """``first`` is tried first, then ``nodes`` round-robin."""
         assert nodes, "there is somebody to ask"
         self.request = request
-        self.node = first or nodes[0]  # to ask now
+        self.node = first or nodes[0]  # target of the next attempt
         self.attempts = 0
         self.error: OperationError | None = None  # of the last attempt
-        self._unsure = False  # whether an attempt may have done it
+        self._unsure = False  # whether an attempt may have taken effect
         self._nodes = list(nodes)
 
     def failed(self, error: OperationError) -> bool:
-        """Note the error of an attempt; return whether to ask ``node`` next."""
+        """Record the error of an attempt; return whether to retry, at ``node``."""
         self.attempts += 1
         self.error = error
         self._unsure = self._unsure or not error.definite
@@ -42,7 +43,7 @@ class CommandSession:
         return True
 
     def done_before(self) -> control_pb2.CommandResponse | None:
-        """Return the answer to a removal that is refused because an earlier attempt did it."""
+        """Return a success response if a removal was rejected because an earlier attempt did it."""
         removal = self.request.WhichOneof("command") == "remove_member"
         if not (removal and self._unsure and isinstance(self.error, NoMember)):
             return None
@@ -51,12 +52,12 @@ class CommandSession:
         )
 
     def words(self, response: control_pb2.CommandResponse) -> str:
-        """Return the evidence that it was done."""
+        """Describe the response, as evidence that the command took effect."""
         asked = f" (asked {self.attempts + 1} times)" if self.attempts else ""
         return f"{response.served.node or self.node} answered: {response.words or 'done'}{asked}"
 
     def problem(self) -> str:
-        """Return why it was not done."""
+        """Describe why the command failed."""
         assert self.error is not None, "there was an attempt"
         return f"{self.node} refused: {self.error.message or self.error.reason}"
 
@@ -67,41 +68,41 @@ class CommandSession:
 
 
 def transfer(to: NodeId | None) -> control_pb2.CommandRequest:
-    """Return the command that hands the leadership to ``to``, or to the best candidate."""
+    """Return the command that transfers leadership to ``to``, or to the best candidate."""
     return control_pb2.CommandRequest(
         transfer_leadership=control_pb2.TransferLeadership(to=to or "")
     )
 
 
 def add(node: NodeId) -> control_pb2.CommandRequest:
-    """Return the command that takes a node into the cluster."""
+    """Return the command that adds a node to the cluster."""
     return control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=node))
 
 
 def remove(node: NodeId) -> control_pb2.CommandRequest:
-    """Return the command that takes a node out of the cluster."""
+    """Return the command that removes a node from the cluster."""
     return control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=node))
 
 
 def replace(node: NodeId, by: NodeId) -> control_pb2.CommandRequest:
-    """Return the command that puts one node in the place of another."""
+    """Return the command that replaces one node with another."""
     return control_pb2.CommandRequest(replace_member=control_pb2.ReplaceMember(node=node, by=by))
 
 
 def members(nodes: Iterable[NodeId], statuses: Sequence[control_pb2.NodeStatus]) -> list[NodeId]:
-    """Return the members among ``nodes``, according to those that serve; empty if none serves.
+    """Return the members among ``nodes``, according to the serving nodes; empty if none serves.
 
-    Nodes that are joining or leaving count: they are asked for the same things as members.
+    Joining and leaving nodes count, since they get the same requests as members.
     """
     serving = [status for status in statuses if status.serving]
     listed = {peer.node for status in serving for peer in status.peers}
     if len(serving) == 1 and listed:
-        listed.add(serving[0].node)  # nobody else can say so
+        listed.add(serving[0].node)  # no other serving node can list it
     return [node for node in nodes if node in listed]
 
 
 def looks(status: control_pb2.NodeStatus) -> str:
-    """Return a node's role in words: "n4 is leader in term 7"."""
+    """Describe a node's role: "n4 is leader in term 7"."""
     role = event_pb2.Role.Name(status.role).removeprefix("ROLE_").lower().replace("_", "-")
     term = f" in term {status.term}" if status.term else ""
     return f"{status.node} is {role}{term}" + ("" if status.serving else " and does not serve yet")

@@ -1,9 +1,9 @@
-"""Performs a client's attempts over gRPC; which ones, ``session`` decides.
+"""The gRPC transport for the attempts that ``session`` decides on.
 
-``Pipelines`` is for load: one stream to each node, shared by all clients of a process. Operations
-that are submitted in one turn of the loop, or while a message is being written, share a message,
-since a message costs 30 to 100 times as much as an operation in it. There is no task and no timer
-for each operation; whoever submits it keeps the deadline.
+``Pipelines`` is for workloads: one stream to each node, shared by all clients of a process.
+Operations submitted in one iteration of the event loop, or while a message is being written, are
+batched, since a message costs 30 to 100 times as much as an operation in it. There is no task or
+timer per operation; the caller enforces the deadline.
 
 ``UnaryClient`` is for single operations.
 """
@@ -35,19 +35,19 @@ from replication.plan.model import PlannedOperation
 from replication.protocol import SECOND_NS, NodeId, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
-BACKOFF_MS = 100  # after a refused connection: gRPC waits no less, whatever it is told
+BACKOFF_MS = 100  # after a refused connection; gRPC's minimum, whatever is configured
 CONNECT_TIMEOUT_MS = 1_000
 
 _OPTIONS: tuple[tuple[str, Any], ...] = (
     ("grpc.max_receive_message_length", MESSAGE_BYTES_MAX),
     ("grpc.max_send_message_length", MESSAGE_BYTES_MAX),
-    # A node that comes back is to be found soon: it is on this machine, or a few hops away.
+    # Reconnect quickly to a restarted node: it is on this machine, or a few hops away.
     ("grpc.initial_reconnect_backoff_ms", BACKOFF_MS),
     ("grpc.max_reconnect_backoff_ms", BACKOFF_MS),
-    # Despite its name, the least that one attempt to connect may take: a busy node shakes hands
-    # late, and giving up on it early would only make it busier.
+    # Despite its name, this is the minimum connect timeout. A busy node is slow to complete the
+    # handshake, and giving up early would only add to its load.
     ("grpc.min_reconnect_backoff_ms", CONNECT_TIMEOUT_MS),
-    # A fresh channel starts afresh, without the backoff of an earlier one to the same address.
+    # A new channel must not inherit the backoff of an earlier one to the same address.
     ("grpc.use_local_subchannel_pool", 1),
     # Retries inside the library would hide attempts from the history.
     ("grpc.enable_retries", 0),
@@ -65,14 +65,14 @@ if TYPE_CHECKING:
         storage_pb2.PipelineRequest, storage_pb2.PipelineResponse
     ]
 
-RECONNECT_S = 0.02  # between attempts; it costs 0.1 ms to be refused
-DELAYS_MAX = 10_000  # that are kept, the latest, of each direction
+RECONNECT_S = 0.02  # between connection attempts; a refused one costs 0.1 ms
+DELAYS_MAX = 10_000  # most recent delay samples kept per direction
 BATCH_BYTES_MAX = 1024 * 1024  # of values joined in one message; a larger one goes alone
 _NANOSECONDS_PER_MS = 1_000_000
 
 
 class Pipeline:
-    """One node's stream, reconnected for ever until it is closed."""
+    """The stream to one node, which reconnects until it is closed."""
 
     def __init__(self, node: NodeId, address: str) -> None:
         """Needs a running loop; begins to connect at once."""
@@ -81,12 +81,12 @@ class Pipeline:
         self._opened = asyncio.Event()
         self._number = 0
         self._queue: list[storage_pb2.PipelineOperation] = []
-        self._queued_ns = 0  # since when the first of them waits
+        self._queued_ns = 0  # when the oldest queued operation was submitted
         self._value_bytes = 0  # in the queue
-        # How long messages took, (begin, end) on the machine's clock.
+        # Message delays, as (begin, end) on the machine's monotonic clock.
         self.requests: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
         self.replies: deque[tuple[int, int]] = deque(maxlen=DELAYS_MAX)
-        # Queued or written, by number, and when the node is to have answered.
+        # Queued or sent attempts by number, each with the deadline for the node's response.
         self._waiting: dict[int, tuple[Sink, Attempt, int]] = {}
         self._writable: asyncio.Future[None] | None = None  # the writer waits for work
         self._task = asyncio.get_running_loop().create_task(self._run())
@@ -120,7 +120,7 @@ class Pipeline:
         return True
 
     async def close(self) -> None:
-        """Break the stream; raise what ended it if that was a mistake of ours."""
+        """Close the stream; re-raise the exception if a bug had ended it."""
         self._task.cancel()
         with contextlib.suppress(asyncio.CancelledError):
             await self._task
@@ -128,15 +128,15 @@ class Pipeline:
     async def _run(self) -> None:
         while True:
             if await _listens(self._address):
-                # A fresh one connects at once. One that was refused lets the node wait for it.
+                # A new channel connects at once; one that was refused would first back off.
                 async with open_channel(self._address) as channel:
                     if await _connected(channel):
                         await self._serve(storage_pb2_grpc.StorageServiceStub(channel).Pipeline())
-            # A server that refuses every stream would keep us busy with nothing else.
+            # Avoid a busy loop if the server rejects every stream.
             await asyncio.sleep(RECONNECT_S)
 
     async def _serve(self, call: "PipelineCall") -> None:
-        """Use one stream until it breaks, then answer the outstanding attempts."""
+        """Use one stream until it breaks, then fail the outstanding attempts."""
         self._opened.set()
         writer = asyncio.get_running_loop().create_task(self._write(call))
         code = "UNAVAILABLE"
@@ -167,16 +167,16 @@ class Pipeline:
                     self.requests.append((queued_ns, sent_ns))
                     await call.write(storage_pb2.PipelineRequest(operations=batch, sent_ns=sent_ns))
         except (grpc.RpcError, asyncio.InvalidStateError):
-            pass  # the reader learns of it too, and knows the status
+            pass  # the reader sees the failure too, and has the status
         finally:
             self._writable = None
 
     def _next_batch(self) -> list[storage_pb2.PipelineOperation]:
-        """Take what goes into the next message. What has waited past its deadline is not sent."""
+        """Dequeue the operations for the next message. Those past their deadline fail unsent."""
         batch, self._queue = self._queue, []
         if self._value_bytes > BATCH_BYTES_MAX:
             batch, self._queue = _split(batch)
-        self._value_bytes = sum(_value_bytes(each) for each in self._queue)
+        self._value_bytes = sum(_value_bytes(queued) for queued in self._queue)
         now_ns = time.monotonic_ns()
         in_time = []
         for operation in batch:
@@ -193,13 +193,13 @@ class Pipeline:
     def _take(self, response: storage_pb2.PipelineResponse) -> None:
         self.replies.append((response.left_ns, time.monotonic_ns()))
         for result in response.results:
-            found = self._waiting.pop(result.number, None)
-            if found is not None:
-                sink, attempt, _ = found
+            pending = self._waiting.pop(result.number, None)
+            if pending is not None:
+                sink, attempt, _ = pending
                 sink.answered(attempt, result_of(result))
 
     def _broken(self, code: str) -> None:
-        """Answer all attempts: the unsent as ``Unreachable``, the others as of unknown fate."""
+        """Fail all attempts: unsent ones as ``Unreachable``, the others as ``Indefinite``."""
         unsent = {operation.number for operation in self._queue}
         self._queue, self._value_bytes = [], 0
         waiting, self._waiting = self._waiting, {}
@@ -211,14 +211,14 @@ class Pipeline:
 
 
 def _value_bytes(operation: storage_pb2.PipelineOperation) -> int:
-    # Asking for a part that is not set makes an empty one, in half a microsecond.
+    # Accessing an unset submessage creates an empty one, which takes half a microsecond.
     return len(operation.put.value) or len(operation.compare_and_set.value)
 
 
 def _split(
     queue: list[storage_pb2.PipelineOperation],
 ) -> tuple[list[storage_pb2.PipelineOperation], list[storage_pb2.PipelineOperation]]:
-    """Return what goes into the next message, at least one operation, and the rest."""
+    """Split the queue into the next message's operations, at least one, and the rest."""
     size = 0
     for count, operation in enumerate(queue):
         size += _value_bytes(operation)
@@ -245,19 +245,19 @@ class Pipelines:
         return self._links[attempt.node].submit(attempt, sink)
 
     def delays(self, zero_ns: int) -> dict[str, list[tuple[int, int]]]:
-        """Return the delays to and from the nodes, in a time that begins at ``zero_ns``."""
+        """Return the delays to and from the nodes as (begin, end), relative to ``zero_ns``."""
         links = self._links.values()
-        found = {
+        by_leg = {
             "request": [span for link in links for span in link.requests],
             "reply": [span for link in links for span in link.replies],
         }
         return {
             leg: [(begin_ns - zero_ns, end_ns - zero_ns) for begin_ns, end_ns in sorted(spans)]
-            for leg, spans in found.items()
+            for leg, spans in by_leg.items()
         }
 
     async def close(self) -> None:
-        """Close all streams; the fate of outstanding attempts is unknown."""
+        """Close all streams; the outcome of outstanding attempts is unknown."""
         for link in self._links.values():
             await link.close()
 
@@ -297,7 +297,7 @@ class UnaryClient:
         try:
             async with asyncio.timeout(timeout_s):
                 if not await _connected(channel):
-                    await self._channels.pop(node).close()  # the next attempt is not to wait for it
+                    await self._channels.pop(node).close()  # so the next attempt skips its backoff
                     return Unreachable(node)
         except TimeoutError:
             return Unreachable(node)
@@ -317,7 +317,7 @@ class UnaryClient:
 
 
 async def _listens(address: str) -> bool:
-    """Return whether somebody takes connections there, for a tenth of what gRPC takes to tell."""
+    """Return whether ``address`` accepts TCP connections, at a tenth of the cost of using gRPC."""
     try:
         async with asyncio.timeout(CONNECT_TIMEOUT_MS / 1000):
             _, writer = await asyncio.open_connection(*host_and_port(address))
@@ -346,7 +346,7 @@ def error_of_call(error: grpc.aio.AioRpcError) -> OperationError:
     """Return the error that a call's rich details carry; without them it is indefinite."""
     try:
         status = rpc_status.from_call(error)
-    except ValueError:  # the details contradict the status: believe neither
+    except ValueError:  # the details contradict the status: trust neither
         status = None
     for detail in () if status is None else status.details:
         info = error_details_pb2.ErrorInfo()

@@ -1,4 +1,4 @@
-"""The reads of every key after healing, repeated for keys without an answer. Pure."""
+"""The final reads of every key after healing, retried for keys without a response. Pure."""
 
 from collections.abc import Collection, Container, Iterable, Sequence
 
@@ -19,7 +19,7 @@ Work = list[tuple[Session, list[PlannedOperation]]]
 def unanswered(keys: Iterable[str], operations: Iterable[Operation]) -> list[str]:
     """Return the ``keys`` that have not been read back yet.
 
-    Reads of all replicas are refused whenever a failure detector errs.
+    A read of all replicas is rejected whenever a failure detector wrongly suspects one.
     """
     answered = {
         operation.key
@@ -37,16 +37,18 @@ def readers(
     keys: Sequence[str],
     turn: int,
 ) -> Work:
-    """Return readers that share ``keys`` and begin at different nodes, in the ``turn`` from 0."""
-    everything = len(plan.keys())
+    """Return readers that divide ``keys`` and start at different nodes; ``turn`` counts from 0."""
+    key_count = len(plan.keys())
     work = []
     for number in range(min(READERS, len(keys))):
         home = nodes[number % len(nodes)]
-        far_ns = plan.clients[0].round_trip_ns
-        client = PlannedClient(f"final-{number + 1}", home, Route.FOLLOW, round_trip_ns=far_ns)
+        round_trip_ns = plan.clients[0].round_trip_ns
+        client = PlannedClient(
+            f"final-{number + 1}", home, Route.FOLLOW, round_trip_ns=round_trip_ns
+        )
         session = Session(client, family, nodes, plan.timing.operation_timeout_ns)
-        mine = keys[number::READERS]
-        work.append((session, reads(client.name, mine, offered, 1 + turn * everything)))
+        own_keys = keys[number::READERS]
+        work.append((session, reads(client.name, own_keys, offered, 1 + turn * key_count)))
     return work
 
 
@@ -58,9 +60,9 @@ def reads(
 ) -> list[PlannedOperation]:
     """Return one read of every key, at the strictest of the levels ``offered``.
 
-    Leaderless reads ask ALL replicas: a write that survives anywhere is not lost, and what differs
-    is repaired. LINEARIZABLE there asks a majority, and repairs nothing. Who offers neither is
-    asked for its default.
+    Leaderless reads query ALL replicas, so a write that survives anywhere is not lost, and
+    differences are repaired. LINEARIZABLE there queries a majority and repairs nothing. A backend
+    that offers neither level is read at its default.
     """
     strictest = next((name for name in ("all", "linearizable") if level(name) in offered), None)
     return [

@@ -1,10 +1,11 @@
-"""From a planned operation to its request, and from a response to what the history keeps. Pure.
+"""Builds the request of a planned operation, and records the response in the history. Pure.
 
-Counters, sets and lists are the client's own reading of plain values, unless the store applies
+Counters, sets and lists are client-side interpretations of plain values, unless the store applies
 updates itself (``PlannedOperation.applied``). A counter is a number; a set is its elements, sorted
 and joined by commas; a list likewise, in order of arrival. Clients merge siblings when they read
-them: sets by union, lists by appending what the longest lacks, counters by taking the greatest. So
-a set loses nothing if all its siblings are read, and a counter loses concurrent increments.
+them: sets by union, lists by appending the elements that the longest lacks, counters by taking the
+maximum. So a set loses nothing if all its siblings are read, and a counter loses concurrent
+increments.
 """
 
 from collections.abc import Iterable, Sequence
@@ -27,12 +28,13 @@ _LEVELS = {level_name(value): value for value in storage_pb2.Consistency.values(
 _UPDATES = {Update.COUNT: storage_pb2.UPDATE_INCREMENT, Update.ADD: storage_pb2.UPDATE_ADD}
 
 
-# One of each per operation: frozen ones take twice as long to make. Nobody changes them.
+# These classes are treated as immutable but are not frozen: every operation creates one of each,
+# and frozen dataclasses take twice as long to construct.
 
 
 @dataclass(slots=True)
 class Carried:
-    """The context that a client holds of one key, and the write ids it is known to cover."""
+    """A client's causal context for one key, and the write ids it is known to cover."""
 
     context: bytes
     covers: tuple[str, ...]  # "client:sequence", oldest first
@@ -44,26 +46,26 @@ NOTHING_CARRIED = Carried(b"", ())
 def level(name: str | None) -> storage_pb2.Consistency.ValueType:
     """Return the level called ``name`` ("quorum"); None is the default of the cluster.
 
-    An unknown name is a mistake of ours: scenarios and command lines are checked before.
+    An unknown name is a bug: scenarios and command lines are validated earlier.
     """
     return storage_pb2.CONSISTENCY_UNSPECIFIED if name is None else _LEVELS[name]
 
 
 def write_id(planned: PlannedOperation) -> str:
-    """Return the id of a planned write as histories spell it."""
+    """Return the id of a planned write in the history's format."""
     return f"{planned.client}:{planned.sequence}"
 
 
 def build_request(planned: PlannedOperation, family: Family, context: bytes) -> StorageRequest:
-    """Return the request that asks for ``planned``. Leaders are never told R or W."""
-    asked = level(planned.consistency)
+    """Return the request for ``planned``. R and W are sent only to leaderless clusters."""
+    consistency = level(planned.consistency)
     replicas = planned.replicas if family is Family.LEADERLESS else 0
     if planned.kind is OperationKind.GET:
-        return storage_pb2.GetRequest(key=planned.key, consistency=asked, r=replicas)
+        return storage_pb2.GetRequest(key=planned.key, consistency=consistency, r=replicas)
     identity = storage_pb2.WriteId(client_id=planned.client, sequence=planned.sequence)
     if planned.kind is OperationKind.DELETE:
         return storage_pb2.DeleteRequest(
-            key=planned.key, context=context, write_id=identity, consistency=asked, w=replicas
+            key=planned.key, context=context, write_id=identity, consistency=consistency, w=replicas
         )
     value = (planned.value or "").encode()
     if planned.kind is OperationKind.PUT:
@@ -72,7 +74,7 @@ def build_request(planned: PlannedOperation, family: Family, context: bytes) -> 
             value=value,
             context=context,
             write_id=identity,
-            consistency=asked,
+            consistency=consistency,
             w=replicas,
             update=storage_pb2.UPDATE_UNSPECIFIED
             if planned.update is None or not planned.applied
@@ -83,7 +85,7 @@ def build_request(planned: PlannedOperation, family: Family, context: bytes) -> 
         expected=None if planned.expected is None else planned.expected.encode(),
         value=value,
         write_id=identity,
-        consistency=asked,
+        consistency=consistency,
     )
 
 
@@ -91,7 +93,7 @@ _WITH_CONTEXT = storage_pb2.PutResponse | storage_pb2.DeleteResponse
 
 
 def record_response(operation: Operation, response: StorageResponse, asked: str) -> None:
-    """Copy what ``response`` of node ``asked`` says into ``operation``."""
+    """Copy the response of node ``asked`` into ``operation``."""
     served = response.served
     operation.node = served.node or asked
     operation.term = served.term or None
@@ -101,7 +103,7 @@ def record_response(operation: Operation, response: StorageResponse, asked: str)
         if replica.fallback:
             operation.fallbacks.append(replica.node)
     if isinstance(response, storage_pb2.GetResponse):
-        operation.seen = [seen_version(each) for each in response.versions]
+        operation.seen = [seen_version(version) for version in response.versions]
     elif isinstance(response, _WITH_CONTEXT) and response.HasField("dot"):
         operation.dot = dot_text(response.dot)
 
@@ -119,7 +121,7 @@ def carried_after(
     if not response.context:
         return NOTHING_CARRIED
     if isinstance(response, storage_pb2.GetResponse):
-        return Carried(response.context, tuple(each.write_id for each in operation.seen))
+        return Carried(response.context, tuple(version.write_id for version in operation.seen))
     assert operation.write_id is not None, "a write has an id"
     covers = (*carried.covers, operation.write_id)
     return Carried(response.context, covers[-COVERED_IDS_MAX:])
@@ -136,32 +138,32 @@ class Known:
 def known_after(operation: Operation) -> Known:
     """Return the client's knowledge of a key after an ok operation."""
     if operation.kind is OperationKind.GET:
-        live = (each.value or "" for each in operation.seen if not each.tombstone)
-        return Known(tuple(live), tuple(each.write_id for each in operation.seen))
+        live = (version.value or "" for version in operation.seen if not version.tombstone)
+        return Known(tuple(live), tuple(version.write_id for version in operation.seen))
     assert operation.write_id is not None, "a write has an id"
     values = () if operation.kind is OperationKind.DELETE else (operation.value or "",)
     return Known(values, (operation.write_id,))
 
 
 def based_on(planned: PlannedOperation, carried: Carried, known: Known | None) -> list[str]:
-    """Return the writes that this one replaces knowingly: those that its context covers.
+    """Return the writes that this one knowingly replaces: those that its context covers.
 
-    So does an update of what the client has read, whether or not the store hands out contexts. And
-    if a compare-and-set expects what its client knows the key to hold, the write of that value: if
-    it takes effect, that is what it replaces.
+    A read-modify-write also replaces the writes that the client has read, whether or not the store
+    returns contexts. A compare-and-set that expects the value its client knows replaces the write
+    of that value, if it takes effect.
     """
-    found = carried.covers
+    write_ids = carried.covers
     if known is not None:
         expected = () if planned.expected is None else (planned.expected,)
         updates = planned.update is not None and not planned.applied
         swaps = planned.kind is OperationKind.COMPARE_AND_SET and known.values == expected
         if updates or swaps:
-            found = (*found, *known.write_ids)
-    return list(dict.fromkeys(found))
+            write_ids = (*write_ids, *known.write_ids)
+    return list(dict.fromkeys(write_ids))
 
 
 def seen_version(version: storage_pb2.Version) -> SeenVersion:
-    """Return one version of a response as histories keep it."""
+    """Convert one version of a response to the history's form."""
     identity = version.write_id
     return SeenVersion(
         write_id=f"{identity.client_id}:{identity.sequence}",
@@ -173,7 +175,7 @@ def seen_version(version: storage_pb2.Version) -> SeenVersion:
 
 
 def dot_text(dot: storage_pb2.Dot) -> str:
-    """Return a dot as histories spell it."""
+    """Return a dot in the history's format."""
     return f"{dot.actor}:{dot.counter}"
 
 
@@ -183,10 +185,11 @@ SEPARATOR = ","
 def derived(
     planned: PlannedOperation, values: Sequence[str] | None, beside: Sequence[str] | None = None
 ) -> tuple[PlannedOperation, NothingRead | None]:
-    """Fill in what depends on the values that the client knows of (None: of none it could read).
+    """Complete ``planned`` from the ``values`` that the client has read (None: no read result).
 
-    ``beside`` are those of the key that decides too (``PlannedOperation.beside``).
-    An operation that cannot be derived from them comes back as it was, with the reason.
+    ``beside`` has the values of a second key that the update depends on
+    (``PlannedOperation.beside``). An operation that cannot be derived is returned unchanged, with
+    the error.
     """
     if planned.update is not None and not planned.applied:
         if values is None or (planned.beside is not None and beside is None):
@@ -203,15 +206,15 @@ def derived(
 
 
 def updated(update: Update, values: Sequence[str], value: str, beside: Sequence[str] = ()) -> str:
-    """Return what to write, having read ``values`` (none: a missing key, more: siblings)."""
+    """Return the value to write after reading ``values`` (none: missing key; several: siblings)."""
     match update:
         case Update.REPLACE:
             return value
         case Update.COUNT:
             return str(max(map(number, values), default=0) + int(value))
         case Update.ADD:
-            found = {element for each in values for element in elements(each)}
-            return SEPARATOR.join(sorted(found | {value}))
+            union = {element for sibling in values for element in elements(sibling)}
+            return SEPARATOR.join(sorted(union | {value}))
         case Update.APPEND:
             return SEPARATOR.join([*merged(values), value])
         case Update.MOVE:
@@ -226,11 +229,11 @@ def elements(value: str) -> list[str]:
 
 
 def number(value: str) -> int:
-    """Return the value of a counter; 0 for anything that is no number."""
+    """Return the value of a counter; 0 if ``value`` is not a number."""
     return int(value) if value.isdecimal() else 0
 
 
 def merged(values: Iterable[str]) -> list[str]:
     """Return the longest list, followed by the elements that only others have."""
-    ordered = sorted(map(elements, values), key=lambda each: (-len(each), each))
-    return list(dict.fromkeys(element for each in ordered for element in each))
+    ordered = sorted(map(elements, values), key=lambda sibling: (-len(sibling), sibling))
+    return list(dict.fromkeys(element for sibling in ordered for element in sibling))

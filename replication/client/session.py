@@ -1,31 +1,32 @@
 """The routing and retry policy of one client, as a pure state machine.
 
-A session gets planned operations, the time, and the result of each attempt. It answers with the
-next step: an attempt, a pause or the end. The caller performs one step at a time.
+A session receives planned operations, the time, and the result of each attempt. It returns the next
+step: an attempt, a pause or the end. The caller performs one step at a time.
 
-**What is retried.** Reads, and operations that were refused with a definite error. A write with an
-unknown outcome is not sent again: it ends as ``unknown``, and a later read may show it. A client
-with ``retries`` does send it again to a cluster with a leader, that many times and with the same
-write id. Whether it then takes effect once depends on the cluster's promises (Raft: ``sessions``).
-After such an attempt a later refusal says nothing about the write. A leaderless cluster gets no
-write twice: another coordinator would store it as a second write. Reports name this difference
-(``plan.client_policy``).
+**Retries.** Reads are retried, and so are operations rejected with a definite error. A write with
+an unknown outcome is not: it ends as ``unknown``, and a later read may return it. A client with
+``retries`` does resend it to a leader-based cluster, that many times and with the same write id.
+Whether it then takes effect only once depends on the cluster's guarantees (Raft: ``sessions``).
+After such an attempt, a later rejection says nothing about the write's outcome. It is never resent
+to a leaderless cluster, where another coordinator would store it as a second write. Reports state
+this difference (``plan.client_policy``).
 
-**Where.** Clients of a leader ask the one they know (for the key, if ranges of keys have leaders of
-their own). They follow hints unless these are from an older term, and otherwise try the nodes in
-turn. Within one *round* each node is asked once; then the session pauses, longer each time, and
-begins a new round. Clients of a leaderless cluster ask their home node, then the next in turn, and
-believe at once that too few replicas are alive. A pinned client asks only its home node; one that
-reads at home asks it first for every read. A node that did not answer in time is suspected for a
-while: others are asked first, and hints at it count only in a later term. Without a single leader,
-a node whose responses have become slow is avoided too (``slow_nodes``).
+**Routing.** Clients of a leader-based cluster contact the leader they know (of the key's range, if
+ranges have their own leaders). They follow leader hints unless these are from an older term, and
+otherwise try the nodes round-robin. Within one *round* each node is tried once; then the session
+backs off, longer each time, and begins a new round. Clients of a leaderless cluster contact their
+home node, then the next in order, and do not retry an error saying that too few replicas are alive.
+A pinned client contacts only its home node; a client that reads at home tries it first for every
+read. A node that timed out is suspected for a while: other nodes are tried first, and hints that
+name it count only in a later term. Without a single leader, a node whose responses have become slow
+is avoided too (``slow_nodes``).
 
-**How long.** An operation probably takes as long as the last successful one, and twice that is a
-fair chance. With less time left it is not begun: it would only keep a slow cluster busy, and after
-one late operation a client would be late for all that follow. Likewise a node gets a fair chance to
-answer a read before another is asked, and never less than its links need, since every further node
-is as much work again. (TCP also retransmits by measured round trips: RFC 6298.) Timeouts do not
-count as measurements.
+**Timeouts.** An operation is expected to take as long as the last successful one, and is allowed
+twice that. With less time left it is not started: it would only add load to a slow cluster, and one
+late operation would delay all that follow. Likewise a node gets twice the expected time to answer a
+read before another is tried, and never less than its network round trips need, since every further
+node repeats the work. (TCP also derives its retransmission timeout from measured round trips: RFC
+6298.) Timeouts do not count as measurements.
 """
 
 from bisect import bisect_right
@@ -84,24 +85,24 @@ class Attempt:
 
 
 class Sink(Protocol):
-    """Takes the results of attempts, and may submit further attempts while doing so."""
+    """Receives the results of attempts, and may submit further attempts while doing so."""
 
     def answered(self, attempt: Attempt, result: StorageResponse | OperationError) -> None:
-        """Take the result of ``attempt``, which may have timed out long ago."""
+        """Handle the result of ``attempt``, which may have timed out long ago."""
 
 
 @dataclass(slots=True)
 class Wait:
-    """Do nothing, then call ``resume``."""
+    """Wait until ``until_ns``, then call ``resume``."""
 
     until_ns: int
 
 
 @dataclass(slots=True)
 class Finished:
-    """The operation has ended. A closed loop rests for ``rest_ns`` before its next one.
+    """The operation has ended. A closed-loop client waits ``rest_ns`` before its next one.
 
-    Without that, a client that is refused at once would use up its plan in no time.
+    Otherwise a client that is rejected immediately would exhaust its plan almost at once.
     """
 
     operation: Operation
@@ -121,35 +122,35 @@ class Lead:
 
 
 class Leads:
-    """The ranges that one client knows; most clusters have a single one, with all keys.
+    """One client's cache of range leaders; most clusters have a single range with all keys.
 
-    A range ends where the next one begins. Ranges are split and never merged, so late news is
-    harmless: it is about a range that is known already.
+    A range ends where the next one begins. Ranges are split and never merged, so a late hint is
+    harmless: it refers to a range that is already known.
     """
 
     def __init__(self) -> None:
-        self._all = [Lead("")]  # in order
+        self._all = [Lead("")]  # sorted by first key
 
     def of(self, key: str) -> Lead:
-        """Return the lead of ``key``."""
+        """Return the entry of the range that contains ``key``."""
         return self._all[self._behind(key) - 1]
 
     def beginning(self, first_key: str) -> Lead:
-        """Return the lead of the range that begins with ``first_key``, new or not."""
-        behind = self._behind(first_key)
-        if self._all[behind - 1].first_key != first_key:
-            self._all.insert(behind, Lead(first_key))
-            return self._all[behind]
-        return self._all[behind - 1]
+        """Return the entry of the range that begins with ``first_key``, adding it if it is new."""
+        index = self._behind(first_key)
+        if self._all[index - 1].first_key != first_key:
+            self._all.insert(index, Lead(first_key))
+            return self._all[index]
+        return self._all[index - 1]
 
     def _behind(self, key: str) -> int:
         return bisect_right(self._all, key, key=lambda lead: lead.first_key)
 
 
 PAUSES_NS = (5 * MILLISECOND_NS, 10 * MILLISECOND_NS, 20 * MILLISECOND_NS, 40 * MILLISECOND_NS)
-OVERLOADED_NS = 50 * MILLISECOND_NS  # the first pause after it; each further one is twice as long
+OVERLOADED_NS = 50 * MILLISECOND_NS  # first backoff after Overloaded; it doubles each time
 REST_NS = 20 * MILLISECOND_NS
-SILENCE_NS_MIN = 250 * MILLISECOND_NS  # of a node near the client, before another is asked
+SILENCE_NS_MIN = 250 * MILLISECOND_NS  # minimum wait for a nearby node before trying another
 ANSWER_MARGIN_NS_MAX = 50 * MILLISECOND_NS
 
 
@@ -166,10 +167,10 @@ class Session:
         *,
         has_leader: bool = True,
     ) -> None:
-        """``spares`` are asked once a hint says that one of them leads.
+        """Nodes in ``spares`` are contacted only once a hint names one of them as leader.
 
-        ``has_leader``: whoever takes a write takes the next ones too. With several leaders each
-        client stays with its own.
+        ``has_leader``: the node that accepts a write also gets the next ones. In a multi-leader
+        cluster each client stays with its own leader.
         """
         assert client.home in nodes, f"{client.home} is no node"
         if family is Family.LEADERLESS:
@@ -179,7 +180,7 @@ class Session:
         self._family = family
         self._follows = family is Family.LEADER and has_leader
         self._pinned = client.route is Route.PINNED
-        self._order = [*nodes[start:], *nodes[:start]]  # in turn, home node first
+        self._order = [*nodes[start:], *nodes[:start]]  # round-robin order, home node first
         self._spares = spares
         self._timeout_ns = operation_timeout_ns
         self._silence_ns_min = SILENCE_NS_MIN + ROUND_TRIPS * client.round_trip_ns
@@ -194,16 +195,16 @@ class Session:
         self._lead = self._leads.of("")  # of that key
         self._operation: Operation | None = None
         self._request: StorageRequest | None = None
-        self._at_home = False  # it goes to the home node and not to the leader
-        self._stays_open = False  # so does its transaction, from its reads to its writes
-        self._holder: NodeId | None = None  # who has it open, if it is there already
+        self._at_home = False  # whether it goes to the home node instead of the leader
+        self._stays_open = False  # whether its transaction stays open from its reads to its writes
+        self._holder: NodeId | None = None  # the node on which that transaction is open, if any
         self._sent = NOTHING_CARRIED  # the context of the request
         self._deadline_ns = 0
-        self._node: NodeId | None = None  # asked, not yet answered
-        self._asked_ns = 0  # when
-        self._first_node = self._last = client.home  # asked first and last
-        self._next: NodeId | None = None  # to ask after the pause
-        self._round: list[NodeId] = []  # asked since the last pause
+        self._node: NodeId | None = None  # target of the outstanding attempt
+        self._asked_ns = 0  # start of that attempt
+        self._first_node = self._last = client.home  # first and last node tried
+        self._next: NodeId | None = None  # node to try after the pause
+        self._round: list[NodeId] = []  # nodes tried since the last pause
         self._pauses = 0
         self._silences = 0
         self._unsure_attempts = 0  # of this write, with an unknown outcome
@@ -239,13 +240,13 @@ class Session:
     ) -> Attempt | Finished:
         """Start an operation after the previous one has ended. ``intended_ns`` defaults to now.
 
-        Its time counts from the intended start, like its latency. With too little time left it
-        fails without being sent.
+        The timeout counts from the intended start, like the latency. With too little time left, the
+        operation fails without being sent.
         """
         assert self._operation is None, f"{self.client.name} has an operation in progress"
         self._first_key = planned.key
         if planned.also:
-            self._first_key = min(planned.key, *(each.key for each in planned.also))
+            self._first_key = min(planned.key, *(part.key for part in planned.also))
         self._lead = self._leads.of(self._first_key)
         times = now_ns, now_ns if intended_ns is None else intended_ns
         operation, planned, problem = self._made(planned, index, phase, *times)
@@ -253,11 +254,11 @@ class Session:
         is_write = planned.kind.is_write
         if planned.also or planned.stays_open:
             parts, self._others = [planned], []
-            for each in planned.also:
+            for part in planned.also:
                 index += 1
-                other, each, refusal = self._made(each, index, phase, *times)
-                parts.append(each)
-                if not each.only_checks:
+                other, part, refusal = self._made(part, index, phase, *times)
+                parts.append(part)
+                if not part.only_checks:
                     self._others.append(other)
                 problem = problem or refusal
             self._request = transact_request(parts)
@@ -287,13 +288,13 @@ class Session:
         now_ns: int,
         intended_ns: int,
     ) -> tuple[Operation, PlannedOperation, OperationError | None]:
-        """Return an operation that begins, and with it the plan as what is known completes it."""
+        """Return a new operation, its plan completed from the known values, and any error."""
         known = self._known.get(planned.key)
-        beside = self._known.get(planned.beside) if planned.beside is not None else None
+        other_key = self._known.get(planned.beside) if planned.beside is not None else None
         planned, problem = derived(
             planned,
             None if known is None else known.values,
-            None if beside is None else beside.values,
+            None if other_key is None else other_key.values,
         )
         is_write = planned.kind.is_write
         carries = is_write and planned.with_context
@@ -321,7 +322,7 @@ class Session:
         return operation, planned, problem
 
     def answered(self, now_ns: int, result: StorageResponse | OperationError) -> Step:
-        """Take the answer to the current attempt, or its error."""
+        """Handle the response to the current attempt, or its error."""
         node, self._node = self._node, None
         assert node is not None, "an attempt is outstanding"
         if not isinstance(result, Unreachable):
@@ -334,7 +335,7 @@ class Session:
         return self._unsure(now_ns, node)
 
     def timed_out(self, now_ns: int) -> Step:
-        """Note that the current attempt had no answer until its deadline."""
+        """Handle the timeout of the current attempt."""
         node, self._node = self._node, None
         assert node is not None, "an attempt is outstanding"
         self._silences += 1
@@ -373,11 +374,11 @@ class Session:
         others, self._others = self._others, []
         return others
 
-    # Where to ask.
+    # Routing.
 
     @property
     def _only(self) -> NodeId | None:
-        """The node beside which no other may be asked, if there is one."""
+        """The only node that may be contacted, if the session is restricted to one."""
         return self._holder or (self.client.home if self._pinned else None)
 
     def _first(self, now_ns: int) -> NodeId:
@@ -416,29 +417,28 @@ class Session:
         return not self._suspicions.doubts_hint(now_ns, node, self._lead.term)
 
     def _learn(self, refused_by: NodeId, error: NotLeader) -> None:
-        """Believe a hint unless it is from an older term (Raft §5.1)."""
+        """Accept a leader hint unless it is from an older term (Raft §5.1)."""
         assert self._operation is not None, "an operation is in progress"
-        told = self._leads.beginning(error.first_key)
+        hinted = self._leads.beginning(error.first_key)
         self._lead = self._leads.of(self._first_key)
         if self._lead.node == refused_by:
             self._lead.node = None
-        if error.term < told.term:
+        if error.term < hinted.term:
             return
         if error.leader and error.leader != refused_by:
-            told.node = error.leader
+            hinted.node = error.leader
             if error.leader in self._spares and error.leader not in self._order:
                 self._order.append(error.leader)
-        elif error.term > told.term:
-            told.node = None
-        told.term = error.term
+        elif error.term > hinted.term:
+            hinted.node = None
+        hinted.term = error.term
 
     # How an attempt or an operation begins and ends.
 
     def _least_ns(self) -> int:
-        """Return how much time an operation needs to be begun.
+        """Return the minimum time that must be left to start an operation.
 
-        Half of its time is always enough, so that a client notices when a slow cluster is fast
-        again.
+        Half of the timeout is always enough, so that a client notices when a slow cluster recovers.
         """
         return max(MILLISECOND_NS, min(2 * self._took_ns, self._timeout_ns // 2))
 
@@ -447,8 +447,8 @@ class Session:
         assert self._request is not None, "it has a request"
         left_ns = self._deadline_ns - now_ns
         if self._retries > 0 or not self._operation.kind.is_write:
-            chance_ns = max(self._silence_ns_min, 2 * self._took_ns)
-            left_ns = min(left_ns, chance_ns << self._silences)
+            wait_ns = max(self._silence_ns_min, 2 * self._took_ns)
+            left_ns = min(left_ns, wait_ns << self._silences)
         self._operation.attempts += 1
         if self._operation.attempts > 1:
             self._operation.turned_ns = now_ns
@@ -473,7 +473,7 @@ class Session:
 
     def _pause(self, now_ns: int, then: NodeId | None = None) -> Step:
         pause_ns = PAUSES_NS[min(self._pauses, len(PAUSES_NS) - 1)]
-        if isinstance(self._error, Overloaded):  # refusing takes time too
+        if isinstance(self._error, Overloaded):  # rejecting requests also costs the node time
             pause_ns = OVERLOADED_NS << self._pauses
         until_ns = now_ns + pause_ns
         if until_ns + MILLISECOND_NS > self._deadline_ns:
@@ -495,8 +495,8 @@ class Session:
                 if self._family is Family.LEADER:
                     return self._pause(now_ns, then=node)  # the others would only redirect us here
                 return self._ask_next(now_ns)
-        # Also QuorumUnreachable. Another node might know better. But across a partition the write
-        # would end as unknown after a timeout, and now it is known to have failed.
+        # Includes QuorumUnreachable. Another node might reach a quorum. But across a partition the
+        # write would time out with an unknown outcome, whereas now it has definitely failed.
         return self._give_up(now_ns)
 
     def _redirected(self, now_ns: int, node: NodeId, error: NotLeader) -> Step:
@@ -522,7 +522,7 @@ class Session:
 
     @property
     def _retries(self) -> int:
-        """How often a write with an unknown outcome may still be sent again."""
+        """The remaining retries for a write with an unknown outcome."""
         allowed = self.client.retries if self._family is Family.LEADER else 0
         return allowed - self._unsure_attempts
 
@@ -535,8 +535,8 @@ class Session:
         assert operation is not None, "an operation is in progress"
         assert error is not None, "there is a reason to give up"
         self._operation = None
-        sure = not operation.kind.is_write or (error.definite and not self._unsure_attempts)
-        operation.outcome = Outcome.FAIL if sure else Outcome.UNKNOWN
+        definite = not operation.kind.is_write or (error.definite and not self._unsure_attempts)
+        operation.outcome = Outcome.FAIL if definite else Outcome.UNKNOWN
         operation.complete_ns = now_ns
         operation.node = self._last if operation.attempts else None
         self._record_first_node(operation)
@@ -546,8 +546,8 @@ class Session:
         if self._others:
             share_end(operation, self._others)
         if operation.kind is OperationKind.GET:
-            for each in (operation, *self._others):
-                self._known.pop(each.key, None)
+            for part in (operation, *self._others):
+                self._known.pop(part.key, None)
         pointless = isinstance(error, Conflict | Expired | InvalidRequest | NothingRead)
         return Finished(operation, 0 if pointless else REST_NS)
 
@@ -568,11 +568,11 @@ class Session:
             parts = (operation, *self._others)
             record_reads(parts, response)
             share_end(operation, self._others)
-            # Writes have no context here, and make older ones worthless all the same.
+            # Transactional writes return no context, but still invalidate older contexts.
             reads = response.reads or [storage_pb2.GetResponse()] * len(parts)
-            for each, read in zip(parts, reads, strict=True):
-                self._carried[each.key] = carried_after(each, read, self._sent) or NOTHING_CARRIED
-                self._known[each.key] = known_after(each)
+            for part, read in zip(parts, reads, strict=True):
+                self._carried[part.key] = carried_after(part, read, self._sent) or NOTHING_CARRIED
+                self._known[part.key] = known_after(part)
         self._known[operation.key] = known_after(operation)
         if self._follows and not self._at_home:
             term = operation.term or 0

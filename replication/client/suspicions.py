@@ -11,8 +11,8 @@ SUSPICION_NS_MAX = 4_000 * MILLISECOND_NS
 @dataclass(slots=True)
 class _Suspicion:
     until_ns: int
-    hints_until_ns: int  # until then, hints at the node in ``term`` are ignored
-    term: int  # the latest the client knew then
+    hints_until_ns: int  # until then, leader hints that name the node in ``term`` are ignored
+    term: int  # the latest term that the client knew at the timeout
     timeouts: int
 
 
@@ -34,11 +34,13 @@ class Suspicions:
         self._of.pop(node, None)
 
     def avoids(self, now_ns: int, node: NodeId) -> bool:
-        """Whether to ask others first."""
-        found = self._of.get(node)
-        return found is not None and found.until_ns > now_ns
+        """Whether to try other nodes before ``node``."""
+        suspicion = self._of.get(node)
+        return suspicion is not None and suspicion.until_ns > now_ns
 
     def doubts_hint(self, now_ns: int, node: NodeId, term: int) -> bool:
-        """Whether to ignore a hint at ``node`` in ``term`` for now."""
-        found = self._of.get(node)
-        return found is not None and found.term >= term and found.hints_until_ns > now_ns
+        """Whether to ignore, for now, a hint that names ``node`` as leader in ``term``."""
+        suspicion = self._of.get(node)
+        return (
+            suspicion is not None and suspicion.term >= term and suspicion.hints_until_ns > now_ns
+        )

@@ -1,7 +1,7 @@
-"""Where independent jobs run: on the cores of this machine, or on a Dask cluster.
+"""Executors for independent jobs: the cores of this machine, or a Dask cluster.
 
-Whatever runs many jobs hands them to ``in_order``. A job is a function of a module and an argument,
-both picklable, and depends on nothing else: so it does not matter where it runs, or whether it runs
+Callers pass their jobs to ``in_order``. A job is a module-level function and an argument, both
+picklable, and depends on nothing else. So it does not matter where it runs, or whether it runs
 twice because a worker was lost.
 """
 
@@ -25,20 +25,20 @@ from replication.backends.packages import install_command
 from replication.errors import ConfigError, ReplicationError
 from replication.host.lifeline import die_with_launcher
 
-AHEAD = 4  # jobs that are handed in for each worker: one that takes long stops nobody
+AHEAD = 4  # jobs submitted ahead per worker, so that a slow job does not stall the others
 AHEAD_MIN = 8
 OURS = ("replication", "leader", "leaderless")
 CONNECT_S = 10
-HASH_SEED = "PYTHONHASHSEED"  # if it is set here: a core that goes through a set depends on it
+HASH_SEED = "PYTHONHASHSEED"  # compared if set here: set iteration order in a core depends on it
 
-Where = int | str | None  # so many processes, the address of a Dask cluster, or one for each core
+Where = int | str | None  # a process count, a Dask scheduler's address, or None: one per core
 J = TypeVar("J")
 R = TypeVar("R")
 
 
 @dataclass(frozen=True, slots=True)
 class Workers:
-    """An executor, and how many jobs it does at a time."""
+    """An executor, and the number of jobs that it runs concurrently."""
 
     executor: Executor
     count: Callable[[], int]
@@ -47,23 +47,23 @@ class Workers:
 def in_order(
     workers: Workers, work: Callable[[J], R], jobs: Iterable[J]
 ) -> Iterator[tuple[J, "Future[R]"]]:
-    """Yield each job with its result to come, in the order of ``jobs``.
+    """Yield each job with the future of its result, in the order of ``jobs``.
 
-    Jobs are taken when they are handed in, a few ahead: what they are may depend on the results so
-    far. Whoever stops early cancels those that have not begun.
+    ``jobs`` is consumed lazily, a few jobs ahead, so later jobs may depend on earlier results.
+    Closing the iterator early cancels the jobs that have not started.
     """
-    waiting = iter(jobs)
-    under_way: deque[tuple[J, Future[R]]] = deque()
+    remaining = iter(jobs)
+    in_flight: deque[tuple[J, Future[R]]] = deque()
     try:
         while True:
             ahead = max(AHEAD_MIN, AHEAD * workers.count())
-            while len(under_way) < ahead and (job := next(waiting, None)) is not None:
-                under_way.append((job, workers.executor.submit(work, job)))
-            if not under_way:
+            while len(in_flight) < ahead and (job := next(remaining, None)) is not None:
+                in_flight.append((job, workers.executor.submit(work, job)))
+            if not in_flight:
                 return
-            yield under_way.popleft()
+            yield in_flight.popleft()
     finally:
-        for _, future in under_way:
+        for _, future in in_flight:
             future.cancel()
 
 
@@ -71,32 +71,32 @@ def in_order(
 def open_workers(where: Where, jobs: int, backends: Iterable[str] = ()) -> Iterator[Workers]:
     """Provide workers for this many jobs, with the code of these backends.
 
-    Raises ConfigError when there is no such cluster, or its workers have other code.
+    Raises ConfigError if the Dask cluster is unreachable or its workers have different code.
     """
     if isinstance(where, str):
-        with _cluster(where, code_of(backends)) as found:
-            yield found
+        with _cluster(where, code_of(backends)) as workers:
+            yield workers
         return
     count = min(where or cpu_count() or 1, max(jobs, 1))
     executor = _Here() if count == 1 else _Processes(count)
     try:
         yield Workers(executor, lambda: count)
     except BrokenExecutor:
-        words = "if it says nothing above, it was killed, perhaps for want of memory"
-        raise ReplicationError(f"a worker process ended early; {words}") from None
+        hint = "if it says nothing above, it was killed, perhaps for want of memory"
+        raise ReplicationError(f"a worker process ended early; {hint}") from None
     finally:
         executor.shutdown(cancel_futures=True)
 
 
 class _Processes(ProcessPoolExecutor):
-    """Processes of this machine. They never see a Ctrl-C, though it reaches all of a terminal."""
+    """Local worker processes. They block Ctrl-C, which a terminal sends to the process group."""
 
     def __init__(self, count: int) -> None:
-        # Started afresh rather than forked: the caller may hold threads or gRPC.
+        # Spawned rather than forked: the caller may hold threads or gRPC state.
         super().__init__(count, get_context("spawn"), die_with_launcher)
 
     def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
-        # A process inherits what is held back here.
+        # A worker spawned by this call inherits the signal mask.
         before = signal.pthread_sigmask(signal.SIG_BLOCK, {signal.SIGINT})
         try:
             return super().submit(fn, *args, **kwargs)
@@ -105,7 +105,7 @@ class _Processes(ProcessPoolExecutor):
 
 
 class _Here(Executor):
-    """This process: it does a job when somebody asks for the result."""
+    """An in-process executor that runs a job when its result is requested."""
 
     def submit(self, fn: Callable[..., R], /, *args: Any, **kwargs: Any) -> "Future[R]":
         return _Later(partial(fn, *args, **kwargs))
@@ -135,10 +135,10 @@ def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
         raise ConfigError([f"{address}: no Dask scheduler answers there ({error})"]) from None
     with client:
         try:
-            found = client.run(_refuse_other, code)
+            by_worker = client.run(_refuse_other, code)
         except ImportError as error:
             raise ConfigError([f"{address}: a worker lacks this package ({error})"]) from None
-        if not found:
+        if not by_worker:
             raise ConfigError([f"{address} has no workers, expected `dask worker {address}`"])
         try:
             yield Workers(_Cluster(client, code), lambda: sum(client.nthreads().values()))
@@ -147,9 +147,9 @@ def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
 
 
 class _Cluster(Executor):
-    """Dask, which does a job again if its worker was lost.
+    """A Dask executor, which reruns a job if its worker was lost.
 
-    Each worker looks at its code before its first job: some come later than others.
+    Each worker verifies its code before its first job, since workers may join later.
     """
 
     def __init__(self, client: Any, code: dict[str, str]) -> None:
@@ -166,7 +166,7 @@ def _do(code: dict[str, str], work: Callable[[], R]) -> R:
 
 
 def _refuse_other(code: dict[str, str]) -> None:
-    """Raise ConfigError if this process, a worker, has other code than its client."""
+    """Raise ConfigError if this worker's code differs from the Dask client's."""
     for name, digest in code.items():
         if _digest(name) != digest:
             where = f"the Dask worker with process {getpid()} on {node()}"
@@ -174,7 +174,7 @@ def _refuse_other(code: dict[str, str]) -> None:
 
 
 def code_of(backends: Iterable[str]) -> dict[str, str]:
-    """Return digests of our code and that of backends at ``package.module:attribute``."""
+    """Return digests of this project's code and of the backends at ``package.module:attribute``."""
     names = [path.partition(":")[0].partition(".")[0] for path in backends]
     names = [name for name in names if name not in ("like", "attach", "node")]
     order = [HASH_SEED] if HASH_SEED in environ else []
@@ -200,12 +200,12 @@ def _digest(name: str) -> str:
 
 
 def _with_neighbours(module: Path) -> list[Path]:
-    """Return a module of one file, and those beside it that it imports."""
-    found = [module]
-    for path in found:
+    """Return a single-file module and the modules in its folder that it imports, transitively."""
+    files = [module]
+    for path in files:
         for part in ast.walk(ast.parse(path.read_bytes())):
-            names = [each.name for each in part.names] if isinstance(part, ast.Import) else []
+            names = [alias.name for alias in part.names] if isinstance(part, ast.Import) else []
             names += [part.module or ""] if isinstance(part, ast.ImportFrom) else []
-            beside = [module.with_name(f"{name}.py") for name in names]
-            found += [each for each in beside if each not in found and each.is_file()]
-    return found
+            neighbours = [module.with_name(f"{name}.py") for name in names]
+            files += [file for file in neighbours if file not in files and file.is_file()]
+    return files

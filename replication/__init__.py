@@ -1,4 +1,4 @@
-"""Leader-based and leaderless replication side by side: same work, same faults, measured.
+"""Compare leader-based and leaderless replication under the same workload and faults.
 
     from replication import compare, load_scenario
 
@@ -6,7 +6,7 @@
     print(findings.verdict, findings.sides["leader"].failovers[0].write_outage_ns / 1e6)
 
 A scenario becomes a Plan, a Plan is executed into a History, a History is analysed into findings,
-findings are rendered into a report. No arrow runs backwards.
+and findings are rendered into a report. Data flows only in that direction.
 """
 
 import sys
@@ -46,13 +46,15 @@ __all__ = [
 
 
 def __getattr__(name: str) -> Any:
-    # Node processes import this package five at a time; they must not pay for the analysis.
+    # Import lazily: every node process imports this package and must not load the analysis.
     if name not in __all__:
         raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
     from replication import api, errors
 
-    # All at once: loading the API has made ``run`` the name of a package of ours.
-    globals().update({each: getattr(errors if "Error" in each else api, each) for each in __all__})
+    # Bind all names at once: importing the API has bound ``run`` to the subpackage of that name.
+    globals().update(
+        {export: getattr(errors if "Error" in export else api, export) for export in __all__}
+    )
     return globals()[name]
 
 
@@ -60,7 +62,7 @@ def __dir__() -> list[str]:
     return [*globals(), *__all__]
 
 
-# Where modules of the first releases are now: programs that import them go on working.
+# Old module name -> current location, so that imports written for early releases still work.
 MOVED: Final = {
     "admission": "node.admission",
     "amounts": "wording.amounts",
@@ -81,7 +83,7 @@ MOVED: Final = {
 
 
 class _Moved(MetaPathFinder, Loader):
-    """Asked when nobody else finds a module."""
+    """Import hook for the names in ``MOVED``, consulted after all other finders."""
 
     def find_spec(self, fullname: str, path: Any, target: Any = None) -> ModuleSpec | None:
         package, _, name = fullname.rpartition(".")

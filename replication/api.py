@@ -1,4 +1,4 @@
-"""The whole way from a scenario to a report, for the command line and for Python."""
+"""The entry points that turn a scenario into a report, for the command line and for Python."""
 
 import asyncio
 import shlex
@@ -52,9 +52,9 @@ def check(
     timeout_s: float | None = None,
     all_objects: bool = False,
 ) -> Finding:
-    """Return whether a history of any tool is linearizable; see ``judge_file``.
+    """Return whether a history recorded by any tool is linearizable; see ``judge_file``.
 
-    ``timeout_s`` and ``all_objects`` have no effect: they are taken from programs written for the
+    ``timeout_s`` and ``all_objects`` have no effect: they are accepted for compatibility with the
     first release.
     """
     return judge_file(path, model=model, initial=initial, steps=steps)
@@ -67,8 +67,8 @@ def load_scenario(
 ) -> Scenario:
     """Return a scenario by name or from a file, with ``path=value`` overrides applied.
 
-    If only one of the ``families`` is to run, nothing is asked of the other. Raises ConfigError
-    with every problem, unknown checks and measures in expectations included.
+    If ``families`` names only one family, the other's requirements are not checked. Raises
+    ConfigError with every problem, including unknown checks and metrics in expectations.
     """
     return load_any_scenario(
         name_or_path,
@@ -88,9 +88,9 @@ def compare(
 ) -> RunFindings:
     """Run both sides on real processes, write every report below ``runs``, return the findings.
 
-    ``tell`` is called with the progress, ``again`` is the command that reports name for repeating
-    the run. Ctrl-C and SIGTERM end the run early: what was recorded is kept and analysed, and the
-    findings of the side say that it was interrupted.
+    ``tell`` is the progress callback; ``again`` is the command that reports give for reproducing
+    the run. Ctrl-C and SIGTERM end the run early: the partial history is kept and analysed, and the
+    findings of the side are marked as interrupted.
     """
     return run(scenario, tuple(Family), seed, runs, tell, again)
 
@@ -123,55 +123,55 @@ def simulate(
     again: str | None = None,
     families: Sequence[str] = tuple(Family),
 ) -> RunFindings:
-    """Run both sides in virtual time, or one; otherwise as ``compare``. Equal seeds give equal
-    histories.
+    """Run both sides in virtual time, or one; otherwise as ``compare``.
 
-    A core that raises, or breaks an invariant of its family, ends its side: ``problems`` says so.
+    Equal seeds give equal histories. A core that raises, or violates an invariant of its family,
+    ends its side, and ``problems`` reports it.
     """
-    [found] = simulate_each([Virtual(scenario, seed, tuple(families), again)], runs)
-    return found
+    [findings] = simulate_each([Virtual(scenario, seed, tuple(families), again)], runs)
+    return findings
 
 
 @dataclass(frozen=True, slots=True)
 class Virtual:
-    """One run in virtual time, as ``simulate`` takes it."""
+    """The arguments of one run in virtual time, as for ``simulate``."""
 
     scenario: Scenario
     seed: int | None = None
     families: Sequence[str] = tuple(Family)
     again: str | None = None
-    load_only: bool = False  # it ends with the load: nothing is read back, so no loss is noticed
+    load_only: bool = False  # stop after the workload: no final reads, so no loss is detected
 
 
 def simulate_each(
     wanted: Sequence[Virtual], runs: Path | None = Path("runs"), workers: Where = None
 ) -> Iterator[RunFindings]:
-    """Do many runs in virtual time on ``workers``; yield their findings in order.
+    """Execute many runs in virtual time on ``workers``; yield their findings in order.
 
-    ``workers`` is how many processes (default: one for each core), or where a Dask cluster is.
-    Without ``runs`` nothing is written.
+    ``workers`` is a process count (default: one per core) or the address of a Dask scheduler. If
+    ``runs`` is None, nothing is written.
     """
     if runs is not None:
         run_directory.want_room(runs)
     jobs, versions = [], versions_here()
-    for each in wanted:
-        plan = make_plan(each.scenario, each.seed)
-        families = plan.sides(each.families)
+    for virtual in wanted:
+        plan = make_plan(virtual.scenario, virtual.seed)
+        families = plan.sides(virtual.families)
         refuse(plan, families)
-        header = header_of(plan, versions, each.again, "simulate")
-        jobs.append((plan, families, header, each.load_only))
+        header = header_of(plan, versions, virtual.again, "simulate")
+        jobs.append((plan, families, header, virtual.load_only))
     if any(take_part(plan, families) for plan, families, *_ in jobs):
         yield from (_beside_programs(job, runs) for job in jobs)
         return
     backends = {choice.path for plan, *_ in jobs for choice in plan.backends.values()}
-    with open_workers(workers, len(jobs), backends) as found:
+    with open_workers(workers, len(jobs), backends) as pool:
         work = partial(_simulate, keep=runs is not None)
-        for (plan, _, header, _), result in in_order(found, work, jobs):
+        for (plan, _, header, _), result in in_order(pool, work, jobs):
             histories, findings = result.result()
             if runs is not None:
                 folder = make_folder(plan, header, runs)
                 _keep(folder, histories, findings)
-                if len(jobs) == 1:  # of many runs each would cost three
+                if len(jobs) == 1:  # in a batch, retracing would triple the cost of each run
                     retrace(folder, findings)
             yield findings
 
@@ -180,10 +180,10 @@ _Job = tuple[Plan, Sequence[Family], RunHeader, bool]
 
 
 def _beside_programs(job: _Job, runs: Path | None) -> RunFindings:
-    """Do a run in which programs take part: they have real time, and this machine to themselves."""
+    """Execute a run with external programs, which need real time and the whole machine."""
     plan, families, header, load_only = job
-    with TemporaryDirectory() as nowhere:
-        folder = Path(nowhere) if runs is None else make_folder(plan, header, runs)
+    with TemporaryDirectory() as scratch:
+        folder = Path(scratch) if runs is None else make_folder(plan, header, runs)
         histories = execute_beside(plan, families, folder, load_only=load_only)
         findings = _findings(header, histories)
         if runs is not None:
@@ -200,7 +200,7 @@ def _keep(folder: Path, histories: Mapping[Family, History], findings: RunFindin
 
 
 def _simulate(job: _Job, keep: bool) -> tuple[Mapping[Family, History], RunFindings]:
-    """Return the findings, and the histories if somebody is to ``keep`` them."""
+    """Return the histories (empty unless ``keep`` is set) and the findings."""
     plan, families, header, load_only = job
     sides = simulate_both(plan, families=families, load_only=load_only)
     histories = {family: side.history for family, side in sides.items()}
@@ -220,26 +220,30 @@ def sweep(
 
     ``values`` has a list for each setting, named as in overrides: ``{"w": [1, 2, 3]}``. The systems
     are called ``leader`` and ``leaderless``. A row has these values, ``seed``, ``side``,
-    ``system``, ``verdict``, and all measures by their names, durations in milliseconds. What a side
-    does not have is None.
+    ``system``, ``verdict``, and all metrics by name, with durations in milliseconds. A metric that
+    a side lacks is None.
 
-    Reports are written only if ``runs`` says where. Raises ReplicationError if a run broke.
+    Reports are written only if ``runs`` is given. Raises ReplicationError if a run broke.
     """
-    tried = {path: sweeps.listed(found) for path, found in (values or {}).items()}
+    tried = {path: sweeps.listed(setting) for path, setting in (values or {}).items()}
     source, overrides = scenario.source, scenario.overrides
     variants = sweeps.variants(load_scenario, source, overrides, tried, families)
     numbers = None if seeds is None else [int(seed) for seed in seeds]
     chosen = sweeps.choices("simulate", families, variants, numbers)
 
     def run(wave: Sequence[sweeps.Choice]) -> Iterator[RunFindings]:
-        wanted = [Virtual(each.scenario, each.seed, each.families, each.again) for each in wave]
+        wanted = [
+            Virtual(choice.scenario, choice.seed, choice.families, choice.again) for choice in wave
+        ]
         return simulate_each(wanted, runs, workers)
 
     rows = {}
-    for choice, found in sweeps.run_each(load_scenario, chosen, run):
-        for family, side in found.sides.items():
+    for choice, findings in sweeps.run_each(load_scenario, chosen, run):
+        for family, side in findings.sides.items():
             if side.problems:
-                raise ReplicationError(f"the run broke: {side.problems[0]}; again: {found.again}")
+                raise ReplicationError(
+                    f"the run broke: {side.problems[0]}; again: {findings.again}"
+                )
             rows[choice.variant, side.seed, family] = row(side)
     return [
         {**variant.values, **rows[number, seed, family]}
@@ -258,25 +262,25 @@ def decide(
     workers: Where = None,
     seed: int = 1,
 ) -> tuple[Advice, Path]:
-    """Measure the candidates with the work of ``needs``; return the advice and its page.
+    """Measure the candidates under the workload of ``needs``; return the advice and its report.
 
-    In virtual time each trial has several seeds, from ``seed`` on, and ``workers`` share them. Real
-    processes run here, one run after the other, and once.
+    In virtual time each trial runs with several seeds, starting at ``seed``, distributed over
+    ``workers``. On real processes each trial runs once, sequentially, on this machine.
     """
     folder = run_directory.create(runs, "decide", seed, time.time_ns())
     measurer = _Measurer(needs, folder, tell, real, workers, seed)
     trials = measurer.measure(candidates(needs), (WELL, CRASH))
     advice = advise(needs, trials)
     if len(needs.regions) > 1:
-        found = measurer.measure([advice.advised], (TRAFFIC,))[advice.advised]
-        advice = replace(advice, traffic=figure(found, TRAFFIC, "region-bytes"))
+        traffic_trials = measurer.measure([advice.advised], (TRAFFIC,))[advice.advised]
+        advice = replace(advice, traffic=figure(traffic_trials, TRAFFIC, "region-bytes"))
     write_json(folder / run_directory.FINDINGS, {"verdict": "valid"})
     return advice, run_directory.write_page(folder, advice_page(advice))
 
 
 @dataclass(frozen=True, slots=True)
 class _Measurer:
-    """Does the trials of an advice, and keeps the scenario of each in its folder."""
+    """Runs the trials for ``decide``, and stores the scenario of each in ``folder``."""
 
     needs: Needs
     folder: Path
@@ -287,19 +291,19 @@ class _Measurer:
 
     def measure(self, wanted: Sequence[Candidate], names: Sequence[str]) -> Trials:
         planned = [
-            (each, name, self._scenario(each, name), seed)
+            (candidate, name, self._scenario(candidate, name), seed)
             for name in names
-            for each in wanted
+            for candidate in wanted
             for seed in range(self.seed, self.seed + (1 if self.real else SEEDS))
         ]
-        trials: dict[Candidate, list[Trial]] = {each: [] for each in wanted}
-        for number, ((each, name, _, _), found) in enumerate(
+        trials: dict[Candidate, list[Trial]] = {candidate: [] for candidate in wanted}
+        for number, ((candidate, name, _, _), findings) in enumerate(
             zip(planned, self._runs(planned), strict=True)
         ):
             self.tell(f"measuring: {number + 1} of {len(planned)} runs done")
-            if any(side.interrupted for side in found.sides.values()):
+            if any(side.interrupted for side in findings.sides.values()):
                 raise KeyboardInterrupt
-            trials[each].append(Trial(name, found, found.sides[each.side]))
+            trials[candidate].append(Trial(name, findings, findings.sides[candidate.side]))
         return trials
 
     def _scenario(self, each: Candidate, name: str) -> Path:
@@ -320,11 +324,14 @@ class _Measurer:
         ]
         if not self.real:
             return simulate_each(wanted, self.folder, self.workers)
-        return (compare(each.scenario, each.seed, self.folder, again=each.again) for each in wanted)
+        return (
+            compare(virtual.scenario, virtual.seed, self.folder, again=virtual.again)
+            for virtual in wanted
+        )
 
 
 def analyse(folder: Path) -> RunFindings:
-    """Analyse a stored run again from its histories, and write its reports anew.
+    """Analyse a stored run again from its histories, and rewrite its reports.
 
     Raises ConfigError when the folder holds no run, or its files cannot be read.
     """
@@ -339,7 +346,7 @@ def check_run(folder: Path) -> RunFindings:
     Raises ConfigError when the folder holds no run, or its files cannot be read.
     """
     header = read_header(folder)
-    sides = [each for each in Family if (folder / each.value / "history.jsonl").exists()]
+    sides = [family for family in Family if (folder / family.value / "history.jsonl").exists()]
     if not sides:
         raise ConfigError([f"{folder} holds no history: the run broke before it began"])
     histories = {family: read_history(folder / family.value) for family in sides}
@@ -351,11 +358,11 @@ async def _until_told_to_stop(
 ) -> Mapping[Family, History]:
     task = asyncio.current_task()
     assert task is not None, "coroutines run in tasks"
-    # SIGINT cancels the task by asyncio's own handler. These are to do the same, unless somebody
-    # has them ignored, as nohup does.
-    for each in (signal.SIGTERM, signal.SIGHUP):
-        if signal.getsignal(each) is not signal.SIG_IGN:
-            asyncio.get_running_loop().add_signal_handler(each, task.cancel)
+    # asyncio's own SIGINT handler cancels the task. Do the same for these signals, unless they are
+    # ignored, as under nohup.
+    for signum in (signal.SIGTERM, signal.SIGHUP):
+        if signal.getsignal(signum) is not signal.SIG_IGN:
+            asyncio.get_running_loop().add_signal_handler(signum, task.cancel)
     if room.is_needed(plan, families):
         return await room.execute_apart(folder, families, tell)
     return await execute_both(

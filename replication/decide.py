@@ -1,4 +1,4 @@
-"""The names of ``replication.advice`` that programs import from here."""
+"""Public re-exports of ``replication.advice``."""
 
 from replication.advice.advise import Advice, advise
 from replication.advice.candidates import Candidate, candidates

@@ -1,4 +1,4 @@
-"""What the folder of a run says of it: ``run.json``, and ``plan.json`` to do it again."""
+"""The metadata files in a run's folder: ``run.json``, and ``plan.json`` to reproduce the run."""
 
 import json
 import platform
@@ -25,7 +25,7 @@ RUN_FORMAT = 2
 def header_of(
     plan: Plan, versions: Mapping[str, str], again: str | None, command: str
 ) -> RunHeader:
-    """Return the header of a run that begins now; ``again`` is the command that repeats it."""
+    """Return the header of a run that begins now; ``again`` is the command that reproduces it."""
     return RunHeader(
         name=plan.name,
         title=plan.title,
@@ -64,16 +64,16 @@ def read_header(folder: Path) -> RunHeader:
 
 
 def _asked(folder: Path) -> dict[str, object]:
-    """Return what early runs say of their question in ``plan.json`` alone."""
+    """Return the header fields that early runs stored only in ``plan.json``."""
     place = folder / room.PLAN_FILE
     plan = json.loads(place.read_text(encoding="utf-8"))
-    found = read_scenario(plan["scenario"], plan["name"], str(place)).plan
+    parsed = read_scenario(plan["scenario"], plan["name"], str(place)).plan
     names = ("name", "title", "question", "expectations", "answer", "measures")
-    return {"seed": plan["seed"]} | {each: getattr(found, each) for each in names}
+    return {"seed": plan["seed"]} | {name: getattr(parsed, name) for name in names}
 
 
 def versions_here() -> dict[str, str]:
-    """Return what a run may depend on."""
+    """Return the software versions and the platform, on which a run's results may depend."""
     return {
         "replication": version("replication"),
         "python": platform.python_version(),
@@ -83,5 +83,5 @@ def versions_here() -> dict[str, str]:
 
 
 def write_json(path: Path, record: Mapping[str, object]) -> None:
-    """Write a file for people and programs."""
+    """Write ``record`` as indented JSON."""
     path.write_text(json.dumps(record, indent=2) + "\n", encoding="utf-8")

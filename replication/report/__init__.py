@@ -1,13 +1,13 @@
-"""Renders findings; computes nothing but the form of a number.
+"""Rendering of findings. This package formats numbers and does no analysis.
 
     RunFindings ──summary──▶ Summary ──▶ terminal, report.html, report.md, junit.xml
          └──────────────────────────────▶ results.db, findings.json
 
-``summary.summarize`` is the only place where a number becomes text, so the terminal, the page,
-report.md and junit.xml cannot disagree. It begins with ``formats.readable``: everything that a
-scenario, a client or a node chose (keys, values, messages) is shortened and made printable there,
-and escaped again by each renderer for its own language.
+``summary.summarize`` is the only place where a number becomes text, so the terminal output, the
+HTML report, report.md and junit.xml cannot disagree. It starts with ``formats.readable``, which
+truncates all text from a scenario, a client or a node (keys, values, messages) and makes it
+printable. Each renderer then escapes that text for its own format.
 
-``run_directory`` names, lists and finds the folders of runs and writes all outputs into one;
+``run_directory`` names, lists and finds run directories and writes all outputs of a run;
 ``results_db`` collects all runs in one SQLite file.
 """

@@ -1,4 +1,4 @@
-"""The page of ``replication decide``: what to take, and the questions that a boss would ask."""
+"""Output of ``replication decide``: the recommendation, its reasons, confidence and cost."""
 
 from collections.abc import Iterator, Sequence
 from dataclasses import dataclass
@@ -25,7 +25,7 @@ from replication.report.page import environment
 from replication.report.rows import with_range
 
 MONTH_S = 30 * 24 * 3600
-# The rows by which all candidates are compared: (words, trial, measure).
+# Rows of the table that compares all candidates: (label, trial, metric).
 ROWS = (
     ("A write takes (median)", WELL, "write-p50"),
     ("A read takes (median)", WELL, "read-p50"),
@@ -41,27 +41,27 @@ class Answer:
 
 
 def sentences(advice: Advice) -> list[str]:
-    """Return the advice as a terminal shows it."""
-    said = [headline(advice), *caution(advice)]
-    for each in answers(advice):
-        said += ["", each.question, *(f"  {words}" for words in each.sentences)]
-    said += ["", "Systems"]
+    """Return the recommendation as lines of terminal output."""
+    lines = [headline(advice), *caution(advice)]
+    for answer in answers(advice):
+        lines += ["", answer.question, *(f"  {sentence}" for sentence in answer.sentences)]
+    lines += ["", "Systems"]
     for system in systems(advice.work, advice.advised):
-        said.append(f"  {system.name}: {settings(advice.work, system)} ({system.source})")
+        lines.append(f"  {system.name}: {settings(advice.work, system)} ({system.source})")
         verify = command(advice.work, advice.advised, system)
-        said += [f"    measure it: {verify}"] if verify else []
-    return said
+        lines += [f"    measure it: {verify}"] if verify else []
+    return lines
 
 
 def headline(advice: Advice) -> str:
-    """Say what to take."""
+    """Return the recommendation in one sentence."""
     design = _lower(advice.advised.name)
-    found = _names(advice, advice.advised)
-    return f"Take {found}: {design}." if found else f"Take {design}."
+    products = _names(advice, advice.advised)
+    return f"Take {products}: {design}." if products else f"Take {design}."
 
 
 def caution(advice: Advice) -> Iterator[str]:
-    """Say first of all where the measurements are not what was asked for."""
+    """Yield a warning if the measured request rate is below the required one."""
     needed, had = advice.work.rate, rate_measured(advice.work, real=not _simulated(advice))
     if had < needed:
         yield (
@@ -91,11 +91,11 @@ def _why(advice: Advice) -> Iterator[str]:
     yield f"{_takes(advice, best)}."
     if 1 < len(nodes(advice.work)) == len(advice.work.regions) and best.copies > 1:
         yield "A write waits until another region has it: then it outlives the loss of one."
-    kept = [need.words for need in advice.needs if need.asked and need.met_by[best]]
-    if kept:
-        yield f"{_upper('; '.join(kept))}."
-    if here := _leader_place(advice, best):
-        yield f"Keep the leader in {here}: from there the ways to all others are shortest."
+    met = [need.words for need in advice.needs if need.asked and need.met_by[best]]
+    if met:
+        yield f"{_upper('; '.join(met))}."
+    if location := _leader_place(advice, best):
+        yield f"Keep the leader in {location}: from there the ways to all others are shortest."
 
 
 def _how_sure(advice: Advice) -> Iterator[str]:
@@ -118,13 +118,13 @@ def _cost(advice: Advice) -> Iterator[str]:
     copies = work.n if best.backend == "dynamo" else machines
     stored = formats.byte_count(copies * work.keys * work.value_bytes)
     yield f"{machines} machines{spread}. Each value is on {copies} of them: {stored} in all."
-    resting = [
+    idle_memory = [
         f"{system.name} about {system.memory_mb} MB"
         for system in systems(work, best)
         if system.memory_mb
     ]
-    if resting:
-        yield f"Memory of a node before it has data: {listing(resting)}."
+    if idle_memory:
+        yield f"Memory of a node before it has data: {listing(idle_memory)}."
     yield from _in_the_dark(advice)
     if advice.traffic is not None and advice.traffic.value is not None:
         per_month = advice.traffic.value * work.rate * MONTH_S / 1e9
@@ -135,15 +135,15 @@ def _cost(advice: Advice) -> Iterator[str]:
 
 
 def _in_the_dark(advice: Advice) -> Iterator[str]:
-    """Say what is lost with the products if all machines lose power at once."""
+    """Describe each product's data loss when all machines lose power at once."""
     for system in systems(advice.work, advice.advised):
         if system.synced is not None:
             yield f"If all machines lose power at once, with {system.name}: {system.synced.words}"
 
 
 def _change(advice: Advice) -> Iterator[str]:
-    for each in advice.others:
-        yield _other(advice, each)
+    for alternative in advice.others:
+        yield _other(advice, alternative)
     if not advice.others:
         yield "None of your answers: whatever else you need, it stays the best."
 
@@ -154,22 +154,22 @@ def _other(advice: Advice, each: Other) -> str:
         if each.dropped
         else " or ".join(need.strictly for need in each.added)
     )
-    found = _names(advice, each.candidate)
+    products = _names(advice, each.candidate)
     design = _lower(each.candidate.name)
-    take = f"{found} ({design})" if found else design
-    here = _leader_place(advice, each.candidate)
-    where = f", with the leader in {here}" if here else ""
-    return f"If {conditions}: {take}. {_takes(advice, each.candidate)}{where}."
+    choice = f"{products} ({design})" if products else design
+    location = _leader_place(advice, each.candidate)
+    where = f", with the leader in {location}" if location else ""
+    return f"If {conditions}: {choice}. {_takes(advice, each.candidate)}{where}."
 
 
 def _takes(advice: Advice, each: Candidate) -> str:
     """Return "A write takes 94 ms, a read 0.6 ms", each with its range."""
-    found: list[str] = []
+    phrases: list[str] = []
     for kind, rate in (("write", advice.work.writes_per_s), ("read", advice.work.reads_per_s)):
         if rate:
-            took = _text(figure(advice.trials[each], WELL, f"{kind}-p50"))
-            found.append(f"a {kind} {took}" if found else f"A {kind} takes {took}")
-    return ", ".join(found)
+            latency = _text(figure(advice.trials[each], WELL, f"{kind}-p50"))
+            phrases.append(f"a {kind} {latency}" if phrases else f"A {kind} takes {latency}")
+    return ", ".join(phrases)
 
 
 def _names(advice: Advice, each: Candidate) -> str:
@@ -179,7 +179,7 @@ def _names(advice: Advice, each: Candidate) -> str:
 
 
 def _leader_place(advice: Advice, each: Candidate) -> str:
-    """Return where the leader of a candidate was, empty where that does not matter."""
+    """Return the location of a candidate's leader; "" if it has none or there is one region."""
     if not each.has_leader or len(advice.work.regions) < 2:
         return ""
     return place(region_of(advice.work, leaders(advice.work)[0]))
@@ -190,7 +190,7 @@ def _simulated(advice: Advice) -> bool:
 
 
 def place(region: str) -> str:
-    """Return the town of a region, if it is one of ours."""
+    """Return the city of a built-in region, or else the region's own name."""
     return CALLED[region][0] if region in CALLED else region
 
 
@@ -209,21 +209,21 @@ def _text(found: Figure) -> str:
 
 
 def page(advice: Advice) -> str:
-    """Return the page; the folders of the runs are beside it."""
+    """Return the HTML report, which links to run directories next to its own."""
     return environment().get_template("advice.html").render(
         advice=advice,
         headline=headline(advice),
         cautions=list(caution(advice)),
         answers=answers(advice),
-        systems=[_row(advice, each) for each in systems(advice.work, advice.advised)],
-        where=listing([place(each) for each in advice.work.regions]) or "one data centre",
+        systems=[_row(advice, system) for system in systems(advice.work, advice.advised)],
+        where=listing([place(region) for region in advice.work.regions]) or "one data centre",
         rows=[
-            (words, [figure(found, trial, name) for found in advice.trials.values()])
-            for words, trial, name in ROWS
+            (label, [figure(trials, trial, name) for trials in advice.trials.values()])
+            for label, trial, name in ROWS
         ],
         dark=[
-            [each for each in systems(advice.work, found) if each.synced]
-            for found in advice.trials
+            [system for system in systems(advice.work, candidate) if system.synced]
+            for candidate in advice.trials
         ],
         crash_writes=CRASH_WRITES,
         repeats=list(_repeats(advice)),
@@ -234,9 +234,9 @@ def page(advice: Advice) -> str:
 
 
 def _repeats(advice: Advice) -> Iterator[str]:
-    """Yield a command for each scenario; its other runs have other seeds."""
-    for found in advice.trials.values():
-        first = {each.name: each for each in reversed(found)}
+    """Yield the command that reproduces each scenario; its other runs differ only in the seed."""
+    for trials in advice.trials.values():
+        first = {trial.name: trial for trial in reversed(trials)}
         yield from (first[name].run.again for name in (WELL, CRASH))
 
 

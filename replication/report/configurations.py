@@ -1,4 +1,4 @@
-"""Layout of a side's configuration (``SideFindings.configuration``) in table heads."""
+"""Layout of a side's configuration (``SideFindings.configuration``) in table headings."""
 
 from textwrap import wrap
 
@@ -21,7 +21,7 @@ def fold(configuration: str, width: int) -> list[str]:
 def terminal_head(title: str, configuration: str, width: int, height: int = 0) -> Text:
     """Return ``title`` above its configuration, padded to ``height`` lines of configuration.
 
-    Rich aligns heads at the bottom, so equal heights keep the titles on one line.
+    Rich aligns headings at the bottom, so equal heights keep the titles on one line.
     """
     lines = fold(configuration, width)
     lines += [""] * (height - len(lines))
@@ -29,7 +29,7 @@ def terminal_head(title: str, configuration: str, width: int, height: int = 0) -
 
 
 def terminal_heads(titles: list[str], configurations: list[str], width: int) -> list[Text]:
-    """Return the heads of adjacent columns, all with the same number of configuration lines."""
+    """Return the headings of adjacent columns, all with equally many configuration lines."""
     height = max((len(fold(text, width)) for text in configurations), default=0)
     pairs = zip(titles, configurations, strict=True)
     return [terminal_head(title, text, width, height) for title, text in pairs]

@@ -1,4 +1,4 @@
-"""How far apart the replicas were over time: keys that differed, sibling sets that stood open."""
+"""Chart of replica divergence over time: differing keys and unresolved sibling sets."""
 
 from collections.abc import Iterable, Sequence
 
@@ -23,30 +23,30 @@ TITLES = {
 
 
 def _series(side: SideFindings) -> dict[str, Sequence[tuple[int, int]]]:
-    """Return (when, how many) by name, of what was watched."""
-    found = {"differing": side.convergence.watched, "siblings": side.conflicts.open_sets}
-    return {name: series for name, series in found.items() if series}
+    """Return each recorded time series of (time in ns, count), by name."""
+    by_name = {"differing": side.convergence.watched, "siblings": side.conflicts.open_sets}
+    return {name: series for name, series in by_name.items() if series}
 
 
 def drawing(summary: Summary) -> str:
-    """Return both sides above each other on one time axis, or nothing when nobody looked."""
+    """Return the sides stacked on one time axis, or "" if no series was recorded."""
     heads = [head for head in summary.heads if _series(head.found)]
     if not heads:
         return ""
     sides = [head.found for head in heads]
     ends_ns = [side.settle_end_ns - side.load_start_ns for side in sides]
-    watched = [at_ns for side in sides for at_ns, _ in side.convergence.watched]
-    ends_ns += [at_ns - sides[0].load_start_ns for at_ns in watched]
+    sample_times = [at_ns for side in sides for at_ns, _ in side.convergence.watched]
+    ends_ns += [at_ns - sides[0].load_start_ns for at_ns in sample_times]
     x = svg.Linear(0.0, max(*ends_ns, formats.SECOND_NS) / formats.SECOND_NS, LEFT, WIDTH - RIGHT)
-    most = dict.fromkeys(TITLES, 1)
+    maxima = dict.fromkeys(TITLES, 1)
     for side in sides:
         for name, series in _series(side).items():
-            most[name] = max(most[name], *(count for _, count in series))
+            maxima[name] = max(maxima[name], *(count for _, count in series))
     parts: list[str] = []
     top = 0.0
     for head in heads:
         bottom = top + HEAD_HEIGHT + len(_series(head.found)) * (PLOT_HEIGHT + TITLE_HEIGHT)
-        block = _block(str(head), figure.Frame(head.found, x), most, top, bottom)
+        block = _block(str(head), figure.Frame(head.found, x), maxima, top, bottom)
         parts.append(svg.group(list(block), "side"))
         top = bottom + AXIS_HEIGHT + SIDE_GAP
     label = "Keys whose replicas differed and open sibling sets over time"
@@ -73,19 +73,19 @@ def _block(
         at = frame.at(converged_ns)
         yield svg.line(at, plots_top, at, bottom, "converged")
         before = at + svg.text_width("all equal") + 10 > frame.x.end
-        beside, end = (at - 6, " end") if before else (at + 6, "")
-        yield svg.text("all equal", beside, plots_top + 12, f"converged-text{end}")
+        label_x, end = (at - 6, " end") if before else (at + 6, "")
+        yield svg.text("all equal", label_x, plots_top + 12, f"converged-text{end}")
 
 
 def _steps(
     frame: figure.Frame, series: Sequence[tuple[int, int]], scale: svg.Linear, name: str
 ) -> Iterable[str]:
-    """Yield a stair and the area below; each count stands until the next time somebody looked."""
+    """Yield a step line and the area below it; each count holds until the next sample."""
     points = [(frame.at(at_ns), scale.at(count)) for at_ns, count in series]
-    begin, end, base = (svg.number(each) for each in (points[0][0], points[-1][0], scale.start))
+    begin, end, base = (svg.number(value) for value in (points[0][0], points[-1][0], scale.start))
     stair = svg.move(*points[0])
     stair += "".join(f"H{svg.number(x)}V{svg.number(y)}" for x, y in points[1:])
     yield svg.path([f"{stair}H{end}V{base}H{begin}Z"], f"area {name}")
     yield svg.path([stair], f"stair {name}")
     if name == "differing":
-        yield svg.path([f"{svg.move(*each)}h0" for each in points], "look")
+        yield svg.path([f"{svg.move(*point)}h0" for point in points], "look")

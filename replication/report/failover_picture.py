@@ -1,7 +1,7 @@
-"""The failover of both sides, aligned at the fault: its steps as bars, and magnified.
+"""Failover charts of both sides, aligned at the fault: a waterfall and a zoomed timeline.
 
-Magnified there is a lane per node and per client. Below a leader side stands its election once
-more, larger by as much again: in the window of a failover it is a line as thin as a hair.
+The timeline has a lane per node and per client. A side with a leader also gets a further zoomed
+panel of its election, which is too short to see at the scale of the whole failover.
 """
 
 from collections.abc import Iterable, Sequence
@@ -38,27 +38,31 @@ Steps = Sequence[tuple[str, int]]  # name, nanoseconds after the fault
 
 def _by_fault(summary: Summary) -> dict[int, list[tuple[Head, Failover]]]:
     """Return the failovers of both sides, by the number of the fault."""
-    found: dict[int, list[tuple[Head, Failover]]] = {}
+    failovers: dict[int, list[tuple[Head, Failover]]] = {}
     for head in summary.heads:
         for failover in head.found.failovers:
-            found.setdefault(failover.fault, []).append((head, failover))
-    return dict(sorted(found.items()))
+            failovers.setdefault(failover.fault, []).append((head, failover))
+    return dict(sorted(failovers.items()))
 
 
 def waterfalls(summary: Summary) -> Iterable[tuple[str, Markup]]:
     """Yield (title, drawing) for every fault that has a step to show."""
     for number, failovers in _by_fault(summary).items():
-        blocks = [(str(head), each, steps) for head, each in failovers if (steps := _steps(each))]
+        blocks = [
+            (str(head), failover, steps)
+            for head, failover in failovers
+            if (steps := _steps(failover))
+        ]
         if blocks:
             title = f"Fault {number}: {blocks[0][1].words}"
             yield title, _waterfall([(title, steps) for title, _, steps in blocks])
 
 
 def _steps(failover: Failover) -> Steps:
-    """Return the steps that were seen, by time."""
-    found = [(each.name, each.after_fault_ns) for each in failover.steps]
-    seen = [(name, after_ns) for name, after_ns in found if after_ns is not None]
-    return sorted(seen, key=lambda each: each[1])
+    """Return the observed steps in time order."""
+    steps = [(step.name, step.after_fault_ns) for step in failover.steps]
+    seen = [(name, after_ns) for name, after_ns in steps if after_ns is not None]
+    return sorted(seen, key=lambda step: step[1])
 
 
 def _waterfall(blocks: Sequence[tuple[str, Steps]]) -> Markup:
@@ -87,11 +91,11 @@ def _waterfall(blocks: Sequence[tuple[str, Steps]]) -> Markup:
 def _step(name: str, after_ns: int, x: svg.Linear, before: float, top: float) -> Iterable[str]:
     here, after = x.at(after_ns / 1_000_000), formats.duration_ns(after_ns)
     bar_top, baseline = top + (STEP_HEIGHT - BAR_HEIGHT) / 2, top + STEP_HEIGHT / 2 + 4
-    words = f"{name}: {after} after the fault"
+    tooltip = f"{name}: {after} after the fault"
     yield svg.text(formats.shortened(name, 30), STEPS_LEFT - 12, baseline, "tick end")
-    # Pale: the time that earlier steps took. Strong: what this step added.
-    yield svg.rect(x.at(0), bar_top, before - x.at(0), BAR_HEIGHT, "step-before", words)
-    yield svg.rect(before, bar_top, max(here - before, 2), BAR_HEIGHT, "step", words, rx=2)
+    # The pale bar is the time of the earlier steps, the solid bar the time of this step.
+    yield svg.rect(x.at(0), bar_top, before - x.at(0), BAR_HEIGHT, "step-before", tooltip)
+    yield svg.rect(before, bar_top, max(here - before, 2), BAR_HEIGHT, "step", tooltip, rx=2)
     yield svg.text(after, max(here, before + 2) + 8, baseline, "value")
 
 
@@ -107,28 +111,30 @@ class _Subject:
 
 def drawings(summary: Summary) -> list[Drawing]:
     faults = _by_fault(summary)
-    found = []
+    charts = []
     for number, failovers in faults.items():
         subjects = [
-            _Subject(head, each, each.picture, fault.injected_ns)
-            for head, each in failovers
+            _Subject(head, failover, failover.picture, fault.injected_ns)
+            for head, failover in failovers
             for fault in head.found.faults
-            if fault.number == number and fault.injected_ns is not None and each.picture is not None
+            if fault.number == number
+            and fault.injected_ns is not None
+            and failover.picture is not None
         ]
         if subjects:
             title = f"Fault {number}: {subjects[0].failover.words}"
-            marks = [each for subject in subjects for each in subject.picture.nodes]
+            marks = [mark for subject in subjects for mark in subject.picture.nodes]
             drawing, notes = _draw(subjects)
-            found.append(Drawing(title, drawing, lanes.kinds(marks), " ".join(notes)))
-    if found and len(found) < len(faults):
-        hidden = formats.plural(len(faults) - len(found), "further fault")
-        found[-1] = replace(found[-1], note=f"{found[-1].note} {hidden} not drawn.".strip())
-    return found
+            charts.append(Drawing(title, drawing, lanes.kinds(marks), " ".join(notes)))
+    if charts and len(charts) < len(faults):
+        hidden = formats.plural(len(faults) - len(charts), "further fault")
+        charts[-1] = replace(charts[-1], note=f"{charts[-1].note} {hidden} not drawn.".strip())
+    return charts
 
 
 def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
-    before_ns = max(each.fault_ns - each.picture.start_ns for each in subjects)
-    after_ns = max(_last_step_ns(each) for each in subjects)
+    before_ns = max(subject.fault_ns - subject.picture.start_ns for subject in subjects)
+    after_ns = max(_last_step_ns(subject) for subject in subjects)
     parts: list[str] = []
     notes: list[str] = []
     top = 0.0
@@ -146,8 +152,8 @@ def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
             notes.append(f"{side}: only {picture.left_out} shown.")
         start_ns, end_ns = picture.election_start_ns, picture.election_end_ns
         if start_ns is not None and end_ns is not None:
-            room_ns = max(end_ns - start_ns, 100_000) // 12
-            panel = _Panel(subject, start_ns - room_ns, end_ns + 2 * room_ns, top, LARGE_PITCH)
+            margin_ns = max(end_ns - start_ns, 100_000) // 12
+            panel = _Panel(subject, start_ns - margin_ns, end_ns + 2 * margin_ns, top, LARGE_PITCH)
             parts.append(svg.group(list(panel.election(start_ns)), "side"))
             top = panel.bottom + AXIS_HEIGHT + PANEL_GAP
     label = "Nodes and clients around the fault; the tables say the same in words"
@@ -155,21 +161,23 @@ def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
 
 
 def _last_step_ns(subject: _Subject) -> int:
-    """Return how long after the fault the axis has to reach, with some room behind."""
+    """Return how far the axis extends after the fault, including a margin."""
     span_ns = subject.picture.end_ns - subject.fault_ns
     inside = [after_ns for _, after_ns in _steps(subject.failover) if after_ns < span_ns]
     return max(min(max(inside, default=0) * 5 // 4, span_ns), MIN_SPAN_NS)
 
 
 class _Panel:
-    """The nodes of one side during some time, a lane each."""
+    """The nodes of one side over a time interval, with one lane per node."""
 
     def __init__(
         self, subject: _Subject, start_ns: int, end_ns: int, top: float, pitch: float
     ) -> None:
         self.subject, self.top, self.pitch = subject, top, pitch
         side = subject.head.found
-        low, high = ((each - side.load_start_ns) / formats.SECOND_NS for each in (start_ns, end_ns))
+        low, high = (
+            (at_ns - side.load_start_ns) / formats.SECOND_NS for at_ns in (start_ns, end_ns)
+        )
         x = svg.Linear(low, max(high, low + 1e-6), LEFT, WIDTH - RIGHT)
         self.frame = figure.Frame(side, x)
         self.lanes_top = top + HEAD_HEIGHT
@@ -177,8 +185,8 @@ class _Panel:
         self.rows = lanes.centres(nodes, self.lanes_top, pitch)
         self.bottom = self.lanes_top + len(nodes) * pitch
         self.inside = [
-            each for each in subject.picture.nodes
-            if each.node in self.rows and low <= self.frame.seconds(each.at_ns) <= x.high
+            mark for mark in subject.picture.nodes
+            if mark.node in self.rows and low <= self.frame.seconds(mark.at_ns) <= x.high
         ]  # fmt: skip
 
     def _nodes(self, zero_ns: int, zero: str, bottom: float) -> Iterable[str]:
@@ -187,26 +195,26 @@ class _Panel:
         yield from figure.roles(self.frame, self.lanes_top, self.pitch)
 
     def _marks(self) -> Iterable[str]:
-        for each in self.inside:
-            x, y = self.frame.at(each.at_ns), self.rows[each.node]
-            yield lanes.mark(each, x, y, self.frame.side.load_start_ns)
+        for mark in self.inside:
+            x, y = self.frame.at(mark.at_ns), self.rows[mark.node]
+            yield lanes.mark(mark, x, y, self.frame.side.load_start_ns)
 
     def window(self, clients: Sequence[str], bottom: float) -> Iterable[str]:
-        """Yield the time around the fault, with the clients below; the back layers first."""
+        """Yield the timeline around the fault, with clients below nodes, from back to front."""
         frame, subject, top = self.frame, self.subject, self.lanes_top
         yield svg.text(str(subject.head), LEFT, self.top + 16, "side-title")
         yield from self._nodes(subject.fault_ns, "fault", bottom)
-        for each in subject.failover.steps:
-            if each.at_ns is not None and frame.x.low <= frame.seconds(each.at_ns) <= frame.x.high:
-                x = frame.at(each.at_ns)
-                words = f"{each.name}: {formats.duration_ns(each.after_fault_ns)} after the fault"
+        for step in subject.failover.steps:
+            if step.at_ns is not None and frame.x.low <= frame.seconds(step.at_ns) <= frame.x.high:
+                x = frame.at(step.at_ns)
+                tooltip = f"{step.name}: {formats.duration_ns(step.after_fault_ns)} after the fault"
                 line = svg.line(x, top, x, bottom, "step-line")
-                yield svg.group([svg.tooltip(words), line])
+                yield svg.group([svg.tooltip(tooltip), line])
         end, clients_top = frame.at(subject.picture.end_ns), self.bottom + CLIENTS_GAP
         if end < frame.x.end - 1:
-            words = "operations from here on are not drawn"
+            tooltip = "operations from here on are not drawn"
             width, height = frame.x.end - end, bottom - clients_top
-            yield svg.rect(end, clients_top, width, height, "phase", words)
+            yield svg.rect(end, clients_top, width, height, "phase", tooltip)
         x = frame.at(subject.fault_ns)
         yield svg.line(x, top - 4, x, bottom + 4, "fault-line")
         yield from lanes.client_lanes(frame, clients, subject.picture.operations, clients_top)
@@ -219,25 +227,25 @@ class _Panel:
         title = f"the election, which began {after} after the fault"
         yield svg.text(title, LEFT, self.top + 18, "panel-title")
         yield from self._nodes(start_ns, "first asked", self.bottom)
-        for each in self.inside:
-            if each.sent_ns is not None and each.sender in rows:
-                granted = "granted" if each.kind.endswith("granted") else "refused"
-                asked = (frame.at(each.sent_ns), rows[each.sender])
-                yield svg.line(*asked, frame.at(each.at_ns), rows[each.node], f"message {granted}")
+        for mark in self.inside:
+            if mark.sent_ns is not None and mark.sender in rows:
+                granted = "granted" if mark.kind.endswith("granted") else "refused"
+                origin = (frame.at(mark.sent_ns), rows[mark.sender])
+                yield svg.line(*origin, frame.at(mark.at_ns), rows[mark.node], f"message {granted}")
         yield from self._marks()
         yield from self._labels()
 
     def _labels(self) -> Iterable[str]:
-        """Yield the words of a mark where nothing else of its lane stands in their way."""
-        for each in self.inside:
-            x = self.frame.at(each.at_ns) + 9
-            _, words = lanes.mark_key(each.kind)
-            width = svg.text_width(words, LABEL_SIZE)
+        """Yield the label of each mark, unless it would overlap another mark in its lane."""
+        for mark in self.inside:
+            x = self.frame.at(mark.at_ns) + 9
+            _, label = lanes.mark_key(mark.kind)
+            width = svg.text_width(label, LABEL_SIZE)
             others = [
                 self.frame.at(other.at_ns)
                 for other in self.inside
-                if other.node == each.node and other is not each
+                if other.node == mark.node and other is not mark
             ]
             free = not any(x - 4 < other < x + width + 6 for other in others)
             if free and x + width < self.frame.x.end:
-                yield svg.text(words, x, self.rows[each.node] - 9, "mark-text")
+                yield svg.text(label, x, self.rows[mark.node] - 9, "mark-text")

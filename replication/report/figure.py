@@ -1,7 +1,7 @@
-"""The time figure of the page: both sides above each other on one time axis.
+"""The timeline chart of the HTML report: both sides stacked on one time axis.
 
-Time 0 is the start of each side's load, so the same operation and the same fault are at the same
-place. Both sides share the scale of every axis: what looks longer is longer.
+Time 0 is the start of each side's load, so the same operation or fault has the same position on
+both sides. All axes use the same scale on both sides, so lengths are comparable.
 """
 
 import re
@@ -23,23 +23,23 @@ BARS_MAX = 950  # more would be thinner than the screen can show
 LABEL_CHARACTERS_MAX = 60
 LANE_HEIGHT = 22
 ROLE_HEIGHT = 18
-NODES_SHOWN = 51  # the maximum of real nodes
+NODES_SHOWN = 51  # the largest cluster of real processes
 ROLES = ("leader", "follower", "candidate", "replica", "down", "paused")
 
 
 @dataclass(frozen=True, slots=True)
 class Frame:
-    """Where one side is drawn, and how its times become coordinates."""
+    """One side and the mapping from its timestamps to x coordinates."""
 
     side: SideFindings
     x: svg.Linear  # seconds after the load began -> coordinate
 
     def seconds(self, at_ns: int) -> float:
-        """Return a time of the history as seconds after the load began."""
+        """Return a history timestamp as seconds after the load began."""
         return (at_ns - self.side.load_start_ns) / formats.SECOND_NS
 
     def at(self, at_ns: int) -> float:
-        """Return the coordinate of a time of the history."""
+        """Return the x coordinate of a history timestamp."""
         return self.x.at(self.seconds(at_ns))
 
 
@@ -47,26 +47,26 @@ Bars = list[tuple[int, int, int]]  # ok, unknown and fail in intervals of equal 
 
 
 def bars(side: SideFindings, joined: int) -> Bars:
-    """Return reads and writes together, ``joined`` buckets of 100 ms to a bar.
+    """Return the outcomes of reads and writes combined, with ``joined`` 100 ms buckets per bar.
 
-    The buckets begin with the measured time; operations that ended after the load are in the last
-    ones.
+    The buckets start with the measurement phase. Operations that completed after the load ended are
+    in the last buckets.
     """
-    found = [[0, 0, 0] for _ in range(-(-bucket_count(side) // joined))]
+    totals = [[0, 0, 0] for _ in range(-(-bucket_count(side) // joined))]
     for name in ("reads", "writes"):
         group = side.availability.get(name)
         for index, (ok, fail, unknown) in enumerate(group.buckets if group else ()):
-            total = found[index // joined]
+            total = totals[index // joined]
             total[0] += ok
             total[1] += unknown
             total[2] += fail
-    return [(ok, unknown, fail) for ok, unknown, fail in found]
+    return [(ok, unknown, fail) for ok, unknown, fail in totals]
 
 
 def bucket_count(side: SideFindings) -> int:
     """Return how many buckets of 100 ms a side has."""
     groups = [side.availability[name] for name in ("reads", "writes") if name in side.availability]
-    return max((len(each.buckets) for each in groups), default=0)
+    return max((len(group.buckets) for group in groups), default=0)
 
 
 def outcome_bars(frame: Frame, found: Bars, seconds: float, y: svg.Linear) -> Iterable[str]:
@@ -85,11 +85,11 @@ def outcome_bars(frame: Frame, found: Bars, seconds: float, y: svg.Linear) -> It
             below += amount
     for outcome in OUTCOMES:
         yield svg.path(parts[outcome], f"bar {outcome}")
-        if outcome == "fail":  # a pattern besides the colour
+        if outcome == "fail":  # hatched, so as not to rely on colour alone
             yield svg.path(parts[outcome], "hatched")
-    totals = [sum(each) for each in found]
+    totals = [sum(bar) for bar in found]
     peak = max(totals, default=0)
-    if peak / seconds > y.high:  # its bar is cut
+    if peak / seconds > y.high:  # the highest bar is clipped
         x = frame.x.at(begin + (totals.index(peak) + 1) * seconds)
         yield svg.text(f"▲ {formats.rate(peak / seconds)}", x + 4, y.end + 9, "peak")
 
@@ -125,7 +125,7 @@ def latency(frame: Frame, points: list[LatencyPoint], y: svg.Log) -> Iterable[st
     for point in points:
         mark = shape(point.kind, frame.at(point.at_ns), y.at(point.latency_ms))
         parts.setdefault((point.outcome, point.kind), []).append(mark)
-    for outcome, kind in sorted(parts, key=lambda each: (OUTCOMES.index(each[0]), each[1])):
+    for outcome, kind in sorted(parts, key=lambda key: (OUTCOMES.index(key[0]), key[1])):
         marks = parts[outcome, kind]
         if shape_class(kind) == "dot" and outcome != "ok":
             yield svg.path(marks, f"dot halo {outcome}")
@@ -151,16 +151,16 @@ def _role(frame: Frame, period: RolePeriod, y: float) -> Iterable[str]:
         return
     start = frame.x.at(begun)
     width = max(frame.x.at(ended) - start, 2.0)  # elections take milliseconds, and stay visible
-    known = period.role if period.role in ROLES else "other"
+    role_class = period.role if period.role in ROLES else "other"
     origin = frame.side.load_start_ns
     term = f", term {period.term}" if period.term else ""
     title = (
         f"{period.node}: {period.role}{term}, "
         f"{formats.moment(period.start_ns, origin)} to {formats.moment(period.end_ns, origin)}"
     )
-    yield svg.rect(start, y + 1.5, width, ROLE_HEIGHT - 3, f"role {known}", title, rx=2)
-    if words := _role_words(period, width):
-        yield svg.text(words, start + width / 2, y + 13, f"role-text on-{known}")
+    yield svg.rect(start, y + 1.5, width, ROLE_HEIGHT - 3, f"role {role_class}", title, rx=2)
+    if label := _role_words(period, width):
+        yield svg.text(label, start + width / 2, y + 13, f"role-text on-{role_class}")
 
 
 def _role_words(period: RolePeriod, width: float) -> str:
@@ -170,16 +170,16 @@ def _role_words(period: RolePeriod, width: float) -> str:
         choices = [f"leader, term {period.term}", f"term {period.term}", str(period.term)]
     elif period.role not in ("follower", "replica"):
         choices = [period.role]
-    return next((words for words in choices if svg.text_width(words, 10.5) <= width - 6), "")
+    return next((label for label in choices if svg.text_width(label, 10.5) <= width - 6), "")
 
 
 def fault_lanes(frame: Frame) -> list[list[FaultRecord]]:
-    """Return the faults in as few lanes as possible without overlaps of bars or words."""
+    """Pack the faults into as few lanes as possible without overlapping bars or labels."""
     lanes: list[list[FaultRecord]] = []
     for fault in sorted(frame.side.faults, key=_fault_start):
         low, high = _extent(frame, fault)
         for lane in lanes:
-            others = [_extent(frame, each) for each in lane]
+            others = [_extent(frame, other) for other in lane]
             if all(high < start or low > end for start, end in others):
                 lane.append(fault)
                 break
@@ -189,18 +189,19 @@ def fault_lanes(frame: Frame) -> list[list[FaultRecord]]:
 
 
 def _extent(frame: Frame, fault: FaultRecord) -> tuple[float, float]:
-    """Return where the bar of a fault and its words begin and end, with a gap."""
+    """Return the x range of a fault's bar and label, including a gap."""
     start, end = window(frame, fault)
-    words, x, class_ = _placed(frame, fault)
-    width = svg.text_width(words)
+    label, x, class_ = _placed(frame, fault)
+    width = svg.text_width(label)
     low, high = (x - width, x) if class_.endswith("end") else (x, x + width)
     return min(start, low), max(end, high) + 8
 
 
 def _placed(frame: Frame, fault: FaultRecord) -> tuple[str, float, str]:
-    """Return the words of a fault, their position, and their class.
+    """Return a fault's label, its x coordinate and its CSS class.
 
-    They are inside the bar, else after it, else before it, else shortened where most room is.
+    The label goes inside the bar, else after it, else before it. If it fits nowhere, it is
+    truncated to the widest of these spaces.
     """
     start, end = window(frame, fault)
     label = _fault_label(fault)
@@ -210,7 +211,7 @@ def _placed(frame: Frame, fault: FaultRecord) -> tuple[str, float, str]:
         (start - 8, start - 6, "fault-text end"),
     )
     width = svg.text_width(label)
-    room, x, class_ = next((each for each in places if each[0] >= width), max(places))
+    room, x, class_ = next((option for option in places if option[0] >= width), max(places))
     return cut(label, room), x, class_
 
 
@@ -229,15 +230,15 @@ _CLIENTS = re.compile(r" and clients [^;]*?(?= off from|;|$)")
 
 
 def _fault_label(fault: FaultRecord, whole: bool = False) -> str:
-    words = fault.words
+    label = fault.words
     if not whole:
-        # Clients are cut off with their nodes, and are named in the bar's title.
-        words = _CLIENTS.sub("", words)
-        if len(words) > LABEL_CHARACTERS_MAX:
-            words = words[: LABEL_CHARACTERS_MAX - 1].rstrip() + "…"
+        # Clients are partitioned along with their nodes; the bar's tooltip names them.
+        label = _CLIENTS.sub("", label)
+        if len(label) > LABEL_CHARACTERS_MAX:
+            label = label[: LABEL_CHARACTERS_MAX - 1].rstrip() + "…"
     if fault.injected_ns is None:
-        return f"{fault.number}. {words} (not injected)"
-    return f"{fault.number}. {words}" + ("" if fault.effective else " (no evidence)")
+        return f"{fault.number}. {label} (not injected)"
+    return f"{fault.number}. {label}" + ("" if fault.effective else " (no evidence)")
 
 
 def fault_bands(frame: Frame, top: float, bottom: float) -> Iterable[str]:
@@ -267,68 +268,68 @@ def fault_labels(frame: Frame, lanes: list[list[FaultRecord]], top: float) -> It
             yield svg.rect(
                 start, y + 2, end - start, LANE_HEIGHT - 6, f"fault-bar{proven}", title, 2
             )
-            words, x, class_ = _placed(frame, fault)
-            yield svg.text(words, x, y + 14, class_)
+            text, x, class_ = _placed(frame, fault)
+            yield svg.text(text, x, y + 14, class_)
 
 
 def cut(label: str, room: float) -> str:
-    """Return as much of ``label`` as fits; the bar's title has all of it."""
+    """Truncate ``label`` to the width ``room``; the bar's tooltip has the full text."""
     while svg.text_width(label) > room and len(label) > 2:
         label = label[:-2].rstrip() + "…"
     return label
 
 
 ROW_HEIGHT = 15
-FONT_SIZE = 12.5  # assumed for bold words
-GAP = 6  # between a flag's line and its words
-MARGIN = 8  # between words in one row
+FONT_SIZE = 12.5  # assumed for bold text
+GAP = 6  # between a flag's line and its label
+MARGIN = 8  # between labels in one row
 
 
 @dataclass(slots=True)
 class Flag:
-    """A flag for a violation: a line at ``x`` and words beside it, in row 0, 1 ... from the top."""
+    """Marker of a violation: a vertical line at ``x`` with a label; row 0 is the top row."""
 
     x: float
     words: str
     class_: str
     anchor: str
-    behind: bool = False  # the words are to the left of the line
+    behind: bool = False  # the label is to the left of the line
     row: int = 0
 
     @property
     def span(self) -> tuple[float, float]:
-        """Return where the words begin and end, with a margin."""
+        """Return the x range of the label, including a margin."""
         width = svg.text_width(self.words, FONT_SIZE) + GAP + MARGIN
         return (self.x - width, self.x) if self.behind else (self.x, self.x + width)
 
 
 def place(flags: list[Flag], width: float) -> int:
-    """Give each flag a side and a row, so that words cover neither words nor other flags' lines.
+    """Assign each flag a side and a row, so that no label overlaps another label or line.
 
-    A line runs from its row down to the bottom. The last few flags have their words on the left,
-    the others on the right: as many as are needed to fit into this width, without overlaps if
-    possible, in the fewest rows. Returns the number of rows.
+    A line runs from its row down to the bottom. The last few flags have their labels on the left,
+    the others on the right. The split is chosen to fit within ``width``, then to avoid overlaps,
+    then to use the fewest rows. Returns the number of rows.
     """
-    ordered = sorted(flags, key=lambda each: each.x)
+    ordered = sorted(flags, key=lambda flag: flag.x)
 
     def cost(turned: int) -> tuple[int, int, int]:
         _arrange(ordered, turned)
-        outside = sum(each.span[0] < 0 or each.span[1] > width + MARGIN for each in ordered)
-        covers = sum(_cover(one, other) for one, other in combinations(ordered, 2))
-        return outside, covers, max((each.row for each in ordered), default=-1) + 1
+        outside = sum(flag.span[0] < 0 or flag.span[1] > width + MARGIN for flag in ordered)
+        overlaps = sum(_cover(one, other) for one, other in combinations(ordered, 2))
+        return outside, overlaps, max((flag.row for flag in ordered), default=-1) + 1
 
     best = min(range(len(ordered) + 1), key=cost)
     return cost(best)[2]
 
 
 def _arrange(ordered: list[Flag], turned: int) -> None:
-    """Place the flags, the last ``turned`` of them with their words on the left."""
+    """Place the flags, the last ``turned`` of them with their labels on the left."""
     front = len(ordered) - turned
     placed: list[Flag] = []
-    # In this order a flag in a new row below all others covers none on its side.
+    # In this order, a flag in a new bottom row overlaps no flag whose label is on the same side.
     for flag in (*ordered[:front], *reversed(ordered[front:])):
         flag.behind = len(placed) >= front
-        rows = max((each.row for each in placed), default=-1)
+        rows = max((other.row for other in placed), default=-1)
         for flag.row in range(rows + 2):
             if not any(_cover(flag, other) for other in placed):
                 break
@@ -336,7 +337,7 @@ def _arrange(ordered: list[Flag], turned: int) -> None:
 
 
 def _cover(one: Flag, other: Flag) -> bool:
-    """Return whether the words of two flags overlap, or a line crosses the other's words."""
+    """Return whether the labels of two flags overlap, or a line crosses the other's label."""
     upper, lower = (one, other) if one.row <= other.row else (other, one)
     (upper_low, upper_high), (low, high) = upper.span, lower.span
     if upper.row == lower.row:
@@ -352,9 +353,9 @@ def flags_of(frame: Frame, judgements: Iterable[Judgement]) -> list[Flag]:
             if judgement.finding.verdict is not Verdict.VIOLATED or witness.at_s is None:
                 continue
             x = frame.x.at(witness.at_s)
-            words = f"{judgement.mark[0]} {judgement.finding.title}"
+            label = f"{judgement.mark[0]} {judgement.finding.title}"
             kind = "promised" if judgement.finding.promised else "unpromised"
-            flags.append(Flag(x, words, kind, witness.anchor))
+            flags.append(Flag(x, label, kind, witness.anchor))
     return flags
 
 
@@ -379,18 +380,18 @@ SIDE_GAP = 22
 
 
 class Scales:
-    """The ranges that both sides share."""
+    """The axis ranges that both sides share."""
 
     def __init__(self, sides: Mapping[str, SideFindings]) -> None:
-        """Find the ranges; a run without operations still gets drawable ones."""
+        """Compute the ranges, which are valid even for a run without operations."""
         ends = [side.settle_end_ns - side.load_start_ns for side in sides.values()]
         self.seconds = max([*ends, formats.SECOND_NS]) / formats.SECOND_NS
-        most = max((bucket_count(side) for side in sides.values()), default=0)
-        joined = max(-(-most // BARS_MAX), 1)
+        buckets_max = max((bucket_count(side) for side in sides.values()), default=0)
+        joined = max(-(-buckets_max // BARS_MAX), 1)
         self.bars = {name: bars(side, joined) for name, side in sides.items()}
         self.bar_seconds = joined / BUCKETS_PER_S
         self.rate_max = _rate_max(
-            [sum(each) / self.bar_seconds for found in self.bars.values() for each in found]
+            [sum(bar) / self.bar_seconds for series in self.bars.values() for bar in series]
         )
         self.latency_ms = svg.log_range(
             [point.latency_ms for side in sides.values() for point in side.latency_points]
@@ -401,7 +402,7 @@ def _rate_max(rates: list[float]) -> float:
     """Return the top of the rate axis: the peak, unless a few bars are far higher than the rest.
 
     After an outage the backlog is served at once, and that peak must not flatten the rest of the
-    run. Higher bars are cut, and their rate is printed.
+    run. Higher bars are clipped and labelled with their rate.
     """
     ascending = sorted(rate for rate in rates if rate)
     if not ascending:
@@ -411,9 +412,9 @@ def _rate_max(rates: list[float]) -> float:
 
 
 def outcomes(summary: Summary, *, first: bool = True) -> Markup:
-    """Return the picture that answers the question: only outcomes and faults.
+    """Return the overview chart, which shows only outcomes and faults.
 
-    The ``first`` one of a page has the pattern that all its drawings use.
+    The ``first`` chart of a page defines the hatch pattern that all charts on the page use.
     """
     hatch = svg.element("path", d="M0 4L4 0", class_="hatch-line")
     pattern = svg.element(
@@ -460,14 +461,16 @@ class Block:
     def __init__(
         self, summary: Summary, head: Head, scales: Scales, top: float, whole: bool
     ) -> None:
-        """Lay the panels out; only the outcomes unless it is the ``whole`` side."""
+        """Lay out the panels: all of them if ``whole``, else only the outcomes."""
         self.whole, self.scales, self.top = whole, scales, top
         self.name, self.title = head.side, str(head) if whole else head.title
         self.frame = frame = Frame(head.found, svg.Linear(0.0, scales.seconds, LEFT, WIDTH - RIGHT))
         self.lanes = fault_lanes(frame)
         self.lanes_top = top + HEAD_HEIGHT
         self.flags_top = self.lanes_top + len(self.lanes) * LANE_HEIGHT
-        judgements = [each for each in summary.judgements if whole and each.side == head.side]
+        judgements = [
+            judgement for judgement in summary.judgements if whole and judgement.side == head.side
+        ]
         self.flags = flags_of(frame, judgements)
         self.plots_top = self.flags_top + place(self.flags, WIDTH) * ROW_HEIGHT
         outcomes_top = self.plots_top + PANEL_TITLE_HEIGHT
@@ -496,12 +499,12 @@ class Block:
 
     def _roles(self) -> Iterable[str]:
         shown, nodes = len(self.frame.side.nodes[:NODES_SHOWN]), len(self.frame.side.nodes)
-        whose = "each node" if shown == nodes else f"the first {shown} of {nodes:,} nodes"
-        yield self._panel_title(f"role of {whose}", self.roles_top)
+        subject = "each node" if shown == nodes else f"the first {shown} of {nodes:,} nodes"
+        yield self._panel_title(f"role of {subject}", self.roles_top)
         yield from roles(self.frame, self.roles_top)
 
     def marks(self) -> dict[str, object]:
-        """Return what the script needs for tooltips: only numbers and short words."""
+        """Return the data for the script's tooltips: only numbers and short labels."""
         side = self.frame.side
         kinds = sorted({point.kind for point in side.latency_points})
         outcomes = sorted({point.outcome for point in side.latency_points})
@@ -531,7 +534,7 @@ class Block:
         return svg.text(words, LEFT, panel_top - 7, "panel-title")
 
     def _phases(self) -> Iterable[str]:
-        """Shade the times that no measure counts: the warm-up, and after the load."""
+        """Shade the phases that the metrics exclude: warm-up and settling."""
         side = self.frame.side
         for name, start_ns, end_ns in (
             ("warm-up", side.load_start_ns, side.measure_start_ns),
@@ -552,16 +555,16 @@ class Block:
             yield svg.line(x, self.plots_top, x, self.plots_bottom + 4, "grid")
             yield svg.text(f"{second:g} s", x, self.plots_bottom + 17, "tick middle")
         if self.whole:
-            words = "time since the load began"
-            yield svg.text(words, WIDTH - RIGHT, self.plots_bottom + 31, "panel-title end")
+            title = "time since the load began"
+            yield svg.text(title, WIDTH - RIGHT, self.plots_bottom + 31, "panel-title end")
 
     def _outcomes(self) -> Iterable[str]:
         yield self._panel_title("outcomes, operations per second", self.rate.end)
         ticks = self.rate.ticks(3)
         yield from svg.levels(self.rate, ticks, LEFT, WIDTH - RIGHT, "{:,.10g}/s".format)
-        found = self.scales.bars[self.name]
-        yield from outcome_bars(self.frame, found, self.scales.bar_seconds, self.rate)
-        if not found:
+        counts = self.scales.bars[self.name]
+        yield from outcome_bars(self.frame, counts, self.scales.bar_seconds, self.rate)
+        if not counts:
             middle = (self.rate.start + self.rate.end) / 2
             yield svg.text("no operation was measured", (LEFT + WIDTH) / 2, middle, "phase-text")
 

@@ -1,8 +1,8 @@
-"""What the first release wrote into results.db, in the rows of today.
+"""Migration of the first release's results.db (schema 4) to the current schema.
 
-Its tables were put aside as ``runs_of_schema_4`` and so on, where all of it stays. The runs, their
-sides and those measures that mean the same are copied, so that the views show earlier runs too.
-(Outages were counted from one answer to the next then, whether or not anybody had asked.)
+The old tables are kept in full as ``runs_of_schema_4`` and so on. Runs, sides and the metrics whose
+definition is unchanged are copied, so that the views include these runs. Outages are not: schema 4
+measured them between consecutive responses, even if no request was pending.
 """
 
 import sqlite3
@@ -33,7 +33,7 @@ _SIDES = {
 }
 _OF_CLIENTS = {
     "s-acknowledged": ("availability", "ok_share"),
-    **{f"-{each}": ("latency", f"{each}_ms") for each in ("p50", "p90", "p99", "p999", "max")},
+    **{f"-{stat}": ("latency", f"{stat}_ms") for stat in ("p50", "p90", "p99", "p999", "max")},
 }
 _FAILOVERS = {
     "failover-elections": "elections",
@@ -50,52 +50,54 @@ _STEPS = {
 
 
 def _values() -> dict[str, str]:
-    """Return the SQL of each measure of a ``side``."""
-    found = {name: f"side.{column}" for name, column in _SIDES.items()}
+    """Return the SQL expression of each metric, in terms of the table alias ``side``."""
+    expressions = {name: f"side.{column}" for name, column in _SIDES.items()}
     for kind in ("read", "write"):
-        for ending, (table, column) in _OF_CLIENTS.items():
-            found[kind + ending] = (
+        for suffix, (table, column) in _OF_CLIENTS.items():
+            expressions[kind + suffix] = (
                 f"(SELECT {column} FROM {table}_of_schema_4"
                 f" WHERE side = side.id AND operations = '{kind}s')"
             )
-    # Its summary begins with the number.
-    found["lost-writes"] = (
+    # The summary of the durability check starts with the count.
+    expressions["lost-writes"] = (
         "(SELECT CAST(summary AS INTEGER) FROM findings_of_schema_4"
         " WHERE side = side.id AND check_name = 'durability')"
     )
     for name, column in _FAILOVERS.items():
-        found[name] = f"(SELECT max({column}) FROM failovers_of_schema_4 WHERE side = side.id)"
+        expressions[name] = (
+            f"(SELECT max({column}) FROM failovers_of_schema_4 WHERE side = side.id)"
+        )
     for name, step in _STEPS.items():
-        found[name] = (
+        expressions[name] = (
             "(SELECT max(after_fault_ms) FROM failover_steps_of_schema_4 AS step"
             " JOIN failovers_of_schema_4 AS one ON one.id = step.failover"
             f" WHERE one.side = side.id AND step = '{step}')"
         )
-    return found
+    return expressions
 
 
 def copy_runs(connection: sqlite3.Connection) -> None:
-    """Copy the runs that only the earlier tables have, if there are such tables."""
-    there = "SELECT 1 FROM sqlite_master WHERE name = 'runs_of_schema_4'"
-    if connection.execute(there).fetchone() is None:
+    """Copy the runs that exist only in the schema 4 tables, if those tables exist."""
+    exists = "SELECT 1 FROM sqlite_master WHERE name = 'runs_of_schema_4'"
+    if connection.execute(exists).fetchone() is None:
         return
     missing = "SELECT id FROM runs_of_schema_4 WHERE id NOT IN (SELECT run FROM runs)"
     if connection.execute(missing).fetchone() is None:
         return
     for name, value in _values().items():
-        known = find_measure(name)
-        assert known is not None, f"{name} is a measure"
-        unit = "ms" if known.unit is Unit.DURATION else known.unit.value
+        metric = find_measure(name)
+        assert metric is not None, f"{name} is a measure"
+        unit = "ms" if metric.unit is Unit.DURATION else metric.unit.value
         connection.execute(
             "INSERT INTO measures (run, side, name, label, unit, value)"
             f" SELECT run, side, ?, ?, ?, {value} AS found FROM sides_of_schema_4 AS side"
             f" WHERE found IS NOT NULL AND run IN ({missing})",
-            (name, known.label, unit),
+            (name, metric.label, unit),
         )
-    same = "run, side, backend, title, promise, verdict, simulated, generator_bound, interrupted"
+    columns = "run, side, backend, title, promise, verdict, simulated, generator_bound, interrupted"
     connection.execute(
-        f"INSERT INTO sides ({same}, problems, settings)"
-        f" SELECT {same}, problems, settings FROM sides_of_schema_4 WHERE run IN ({missing})"
+        f"INSERT INTO sides ({columns}, problems, settings)"
+        f" SELECT {columns}, problems, settings FROM sides_of_schema_4 WHERE run IN ({missing})"
     )
     connection.execute(
         "INSERT INTO runs"

@@ -1,6 +1,6 @@
-"""How foreign text and verdicts are written, for every renderer: one place, no exceptions.
+"""Formatting of untrusted text and of verdicts, shared by all renderers.
 
-Numbers are written by ``replication.wording.amounts``.
+Numbers are formatted by ``replication.wording.amounts``.
 """
 
 import sys
@@ -30,13 +30,13 @@ SENTENCE_CHARACTERS_MAX = 600
 
 WORDS = {Verdict.VALID: "PASS", Verdict.VIOLATED: "FAIL", Verdict.UNKNOWN: "UNKNOWN"}
 SYMBOLS = {Verdict.VALID: "✔", Verdict.VIOLATED: "✘", Verdict.UNKNOWN: "?"}
-# For a check that this side does not promise: its result informs, it does not fail the run.
+# For a property that the side does not guarantee: the result is informational and fails no run.
 UNPROMISED_WORDS = {Verdict.VALID: "held", Verdict.VIOLATED: "violated", Verdict.UNKNOWN: "unknown"}
 UNPROMISED_SYMBOL = "○"
 EXPECTED = {Verdict.VALID: "✔ met", Verdict.VIOLATED: "✘ not met", Verdict.UNKNOWN: "? not judged"}
 
 T = TypeVar("T")
-# Of the fields that are no prose. Commands and folders are for copying: they are never cut.
+# Length limits of non-prose fields. Users copy commands and paths, so those are never truncated.
 _CHARACTERS_MAX = {
     **dict.fromkeys(("again", "folder"), sys.maxsize),
     **dict.fromkeys(("key", "node", "client", "differing_at_end"), KEY_CHARACTERS_MAX),
@@ -45,22 +45,22 @@ _CHARACTERS_MAX = {
 
 
 def readable(found: T, field: str = "") -> T:
-    """Return findings in which all text is printable, and no longer than a reader wants it.
+    """Return a copy of the findings with all text made printable and truncated.
 
-    Every renderer begins with this, and escapes the text again for its own language.
+    Every renderer starts from this copy and escapes the text again for its own format.
     """
-    made: Any = found
-    if type(made) is str:
+    value: Any = found
+    if type(value) is str:
         limit = _CHARACTERS_MAX.get(field)
-        made = sentence(made) if limit is None else printable(shortened(made, limit))
-    elif isinstance(made, list) and field != "latency_points":  # thousands, and all alike
-        made = [readable(each, field) for each in made]
-    elif isinstance(made, dict) and field != "settings":  # of many kinds
-        made = {readable(key): readable(each, str(key)) for key, each in made.items()}
-    elif is_dataclass(made) and not isinstance(made, type):
-        names = [each.name for each in fields(made)]
-        made = replace(made, **{name: readable(getattr(made, name), name) for name in names})
-    return cast(T, made)
+        value = sentence(value) if limit is None else printable(shortened(value, limit))
+    elif isinstance(value, list) and field != "latency_points":  # thousands, all uniform
+        value = [readable(item, field) for item in value]
+    elif isinstance(value, dict) and field != "settings":  # values of mixed types
+        value = {readable(key): readable(item, str(key)) for key, item in value.items()}
+    elif is_dataclass(value) and not isinstance(value, type):
+        names = [spec.name for spec in fields(value)]
+        value = replace(value, **{name: readable(getattr(value, name), name) for name in names})
+    return cast(T, value)
 
 
 def moment(at_ns: int | None, origin_ns: int) -> str:
@@ -69,15 +69,15 @@ def moment(at_ns: int | None, origin_ns: int) -> str:
 
 
 def shown_of(shown: int, total: int) -> str:
-    """Return how much of a list is shown, nothing when it is all of it."""
+    """Return a note on how much of a list is shown, or "" if all of it is."""
     return f"The first {count(shown)} of {count(total)}." if total > shown else ""
 
 
 def comparison(base: float | None, other: float | None, more: str, less: str) -> str:
-    """Return what ``other`` is next to ``base``: "2.4 times longer", "about the same", or nothing.
+    """Compare ``other`` with ``base``: "2.4 times longer", "about the same", or "".
 
-    No ratio is made with zero or with a missing measure. Below a factor of 1.05 the difference of
-    two single runs says nothing.
+    Returns "" if either value is zero or missing. Below a factor of 1.05, the difference between
+    two single runs is noise.
     """
     if base is None or other is None or base <= 0 or other <= 0:
         return ""
@@ -102,7 +102,7 @@ def iso(unix_ns: int) -> str:
 
 
 def shortened(text: str, limit: int) -> str:
-    """Cut ``text`` to ``limit`` characters and say how long it was."""
+    """Truncate ``text`` to ``limit`` characters and append its original length."""
     if len(text) <= limit:
         return text
     return f"{text[:limit]}… ({count(len(text))} characters)"
@@ -111,26 +111,26 @@ def shortened(text: str, limit: int) -> str:
 def printable(text: str) -> str:
     r"""Escape what could move a cursor, hide or reorder text, or break a file: "\x1b", "\u202e".
 
-    Keys and values are chosen by whoever writes a scenario. XML 1.0 has no way at all to carry most
-    control characters, a terminal obeys them, and a lone surrogate cannot be encoded.
+    Keys and values come from the scenario's author. XML 1.0 cannot represent most control
+    characters, a terminal interprets them, and a lone surrogate cannot be encoded.
     """
     if text.isprintable():
         return text
     return "".join(
-        each
-        if each.isprintable()
-        else each.encode("unicode_escape", "backslashreplace").decode("ascii")
-        for each in text
+        char
+        if char.isprintable()
+        else char.encode("unicode_escape", "backslashreplace").decode("ascii")
+        for char in text
     )
 
 
 def sentence(text: str) -> str:
-    """Return prose that may quote keys and values: white space joined, printable, bounded."""
+    """Collapse whitespace in prose that may quote keys and values, then truncate and escape it."""
     return printable(shortened(" ".join(text.split()), SENTENCE_CHARACTERS_MAX))
 
 
 def verdict_mark(verdict: Verdict, promised: bool = True) -> str:
-    """Return symbol and word of a verdict, so that neither colour nor shape is needed alone."""
+    """Return a verdict as symbol and word, so that it does not rely on colour or shape alone."""
     if promised:
         return f"{SYMBOLS[verdict]} {WORDS[verdict]}"
     return f"{UNPROMISED_SYMBOL} {UNPROMISED_WORDS[verdict]}"

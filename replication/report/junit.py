@@ -1,10 +1,10 @@
 """junit.xml: a test suite per side, a test case per check and per expectation.
 
-What is violated is a ``failure``. What is unknown is an ``error``: JUnit's word for "could not be
-judged", and like exit code 3 it turns the job red; ``skipped`` would show the job as green, and an
-unknown is never a pass. Only a check that its side does not promise can be ``skipped``: it was
-looked at, it decides nothing, and its message says what was found. Continuous integration shows
-the ``message`` attribute in its list and the text of the element on a click.
+A violation is a ``failure``. An unknown verdict is an ``error``, JUnit's term for a test that could
+not be evaluated. Like exit code 3 it fails the CI job; ``skipped`` would let the job pass, and
+unknown is never a pass. Only the check of a property that the side does not guarantee can be
+``skipped``: it ran, it does not affect the verdict, and its message gives the result. CI systems
+show the ``message`` attribute in the test list and the element's text in the details.
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,15 +20,20 @@ Case = tuple[str, float, str, str, Sequence[str]]  # name, seconds, tag, message
 def junit_xml(summary: Summary) -> str:
     run = summary.run
     root = Element("testsuites", name=run.name)
-    for side, found in run.sides.items():
+    for side, findings in run.sides.items():
         name = f"{run.name}.{side}"
         started = formats.iso(run.started_unix_ns)
         suite = SubElement(root, "testsuite", name=name, timestamp=started)
         properties = SubElement(suite, "properties")
-        told = {"backend": found.title, "seed": str(run.seed), "again": run.again, **run.versions}
-        for key, value in told.items():
+        metadata = {
+            "backend": findings.title,
+            "seed": str(run.seed),
+            "again": run.again,
+            **run.versions,
+        }
+        for key, value in metadata.items():
             SubElement(properties, "property", name=key, value=value)
-        for title, seconds, tag, message, lines in _cases(summary, side, found):
+        for title, seconds, tag, message, lines in _cases(summary, side, findings):
             case = SubElement(suite, "testcase", classname=name, name=title, time=f"{seconds:.3f}")
             text = "\n".join(lines)
             if tag in ("failure", "error"):
@@ -38,7 +43,7 @@ def junit_xml(summary: Summary) -> str:
                 SubElement(case, tag, message=message)
             if text:
                 SubElement(case, "system-out").text = text
-        lines = [f"promise: {found.promise}"]
+        lines = [f"promise: {findings.promise}"]
         lines += [f"{row.label}: {row.text(side)}" for row in summary.short]
         SubElement(suite, "system-out").text = "\n".join(lines)
         _count(suite)
@@ -48,21 +53,21 @@ def junit_xml(summary: Summary) -> str:
 
 
 def _cases(summary: Summary, side: str, found: SideFindings) -> Iterable[Case]:
-    # A run that broke must not look green for want of test cases.
+    # A failed run must not pass in CI just because it has no test cases.
     broken = [
         *([found.doubt] if found.doubt else []),
         *found.problems,
     ]
     yield "run completed", 0, "error" if broken else "", "; ".join(broken), broken
-    for each in (each for each in summary.judgements if each.side == side):
-        finding, message = each.finding, each.finding.summary
+    for judgement in (judgement for judgement in summary.judgements if judgement.side == side):
+        finding, message = judgement.finding, judgement.finding.summary
         if finding.verdict is Verdict.UNKNOWN:
             message = f"could not be judged: {finding.reason}"
         if not finding.promised:
-            message = f"not promised by this side ({each.mark}): {message}"
+            message = f"not promised by this side ({judgement.mark}): {message}"
         tag = _tag(finding.verdict, finding.promised)
-        yield finding.title, finding.seconds, tag, message, list(_lines(each))
-    for result in (each for each in summary.run.expectations if each.side == side):
+        yield finding.title, finding.seconds, tag, message, list(_lines(judgement))
+    for result in (result for result in summary.run.expectations if result.side == side):
         message = f"{formats.EXPECTED[result.verdict]}: {result.observed}"
         yield f"{result.place}: {result.words}", 0, _tag(result.verdict), message, [message]
 

@@ -1,4 +1,4 @@
-"""Marks and stretches on lanes: what the large pictures of a failover and of a key are made of."""
+"""Marks and bars on lanes: building blocks of the failover and space-time diagrams."""
 
 from collections.abc import Iterable, Sequence
 from dataclasses import dataclass
@@ -9,10 +9,10 @@ from replication.analysis.records.pictures import NodeMark, OperationMark
 from replication.report import figure, formats, svg
 
 CLIENT_PITCH = 14
-BAR_HEIGHTS = {"get": 5.0}  # reads are thin, what writes is thick
+BAR_HEIGHTS = {"get": 5.0}  # reads are thin, all writes are thick
 WRITE_HEIGHT = 9.0
 
-# The shape of each kind of mark, drawn around its point; the words are those of the legend.
+# For each kind of mark: its SVG path, centred on its point, and its legend label.
 _MARKS: dict[str, tuple[str, str]] = {
     "pre-vote": ("m0-4.5a4.5 4.5 0 1 1 0 9a4.5 4.5 0 1 1 0-9z", "asks for pre-votes"),
     "stood": ("m0-5.5l5 9.5h-10z", "stands for election"),
@@ -43,7 +43,7 @@ _SOLID = ("stood", "leads", "starts", "truncated")
 
 @dataclass(frozen=True, slots=True)
 class Drawing:
-    """A drawing with what a reader needs beside it."""
+    """A drawing with its title, legend and caption."""
 
     title: str
     drawing: Markup
@@ -52,70 +52,74 @@ class Drawing:
 
 
 def mark(each: NodeMark, x: float, y: float, origin_ns: int) -> str:
-    """Return the shape of what a node told, with its words on hover."""
+    """Return the mark of a node's event, with its description as a tooltip."""
     shape, _ = _MARKS.get(each.kind, _MARKS["event"])
     solid = "solid" if each.kind in _SOLID else "open"
-    words = f"{each.node} {each.words}, at {formats.moment(each.at_ns, origin_ns)}"
+    tooltip = f"{each.node} {each.words}, at {formats.moment(each.at_ns, origin_ns)}"
     return svg.element(
-        "path", svg.tooltip(words), d=svg.move(x, y) + shape, class_=f"mark {solid} {each.kind}"
+        "path", svg.tooltip(tooltip), d=svg.move(x, y) + shape, class_=f"mark {solid} {each.kind}"
     )
 
 
 def mark_key(kind: str) -> tuple[str, str]:
-    """Return the drawing of a legend's entry and its words."""
-    shape, words = _MARKS.get(kind, _MARKS["event"])
+    """Return the symbol and label of a legend entry."""
+    shape, label = _MARKS.get(kind, _MARKS["event"])
     solid = "solid" if kind in _SOLID else "open"
-    return svg.path([f"M11 6{shape}"], f"mark {solid} {kind}"), words
+    return svg.path([f"M11 6{shape}"], f"mark {solid} {kind}"), label
 
 
 def kinds(marks: Iterable[NodeMark]) -> list[str]:
     """Return the kinds that occur, in the order of the legend."""
-    present = {each.kind if each.kind in _MARKS else "event" for each in marks}
+    present = {event.kind if event.kind in _MARKS else "event" for event in marks}
     return [kind for kind in _MARKS if kind in present]
 
 
 def clients(operations: Iterable[OperationMark], most: int) -> tuple[list[str], int]:
-    """Return the clients to give a lane, in the order of their names, and how many have none.
+    """Return the clients that get a lane, sorted by name, and the number of those left out.
 
-    Those who met trouble come first when there is not room for all.
+    With more than ``most`` clients, those with the most errors, redirects and retries are chosen.
     """
-    trouble: dict[str, int] = {}
-    for each in operations:
-        bad = (each.outcome != "ok") + each.redirects + (each.attempts > 1)
-        trouble[each.client] = trouble.get(each.client, 0) + bad
-    chosen = sorted(trouble, key=lambda name: (-trouble[name], len(name), name))[:most]
-    return sorted(chosen, key=lambda name: (len(name), name)), len(trouble) - len(chosen)
+    problems: dict[str, int] = {}
+    for operation in operations:
+        count = (operation.outcome != "ok") + operation.redirects + (operation.attempts > 1)
+        problems[operation.client] = problems.get(operation.client, 0) + count
+    chosen = sorted(problems, key=lambda name: (-problems[name], len(name), name))[:most]
+    return sorted(chosen, key=lambda name: (len(name), name)), len(problems) - len(chosen)
 
 
 def centres(names: Iterable[str], top: float, pitch: float) -> dict[str, float]:
-    """Return where the lane of each name is, from the top down."""
+    """Return the y coordinate of each name's lane, from the top down."""
     return {name: top + row * pitch + pitch / 2 for row, name in enumerate(names)}
 
 
 def client_lanes(
     frame: figure.Frame, names: Sequence[str], operations: Iterable[OperationMark], top: float
 ) -> Iterable[str]:
-    """Yield a lane per client with its operations; a chevron where it turned to another node."""
+    """Yield a lane per client with its operations; a chevron marks a switch to another node."""
     rows = centres(names, top, CLIENT_PITCH)
     for name, middle in rows.items():
         yield svg.text(name, frame.x.start - 10, middle + 4, "tick end")
         yield svg.line(frame.x.start, middle, frame.x.end, middle, "lane")
-    for each in operations:
-        begun, ended = frame.seconds(each.start_ns), frame.seconds(each.end_ns)
-        if each.client not in rows or begun >= frame.x.high or ended <= frame.x.low:
+    for operation in operations:
+        begun, ended = frame.seconds(operation.start_ns), frame.seconds(operation.end_ns)
+        if operation.client not in rows or begun >= frame.x.high or ended <= frame.x.low:
             continue
-        start, end, middle = frame.at(each.start_ns), frame.at(each.end_ns), rows[each.client]
-        yield operation_bar(each, start, end, middle, frame.side.load_start_ns)
-        turned = None if each.turned_ns is None else frame.at(each.turned_ns)
-        if turned is not None and frame.x.start < turned < frame.x.end:
-            chevron = f"{svg.move(turned - 2, middle - 4.5)}l4 4.5l-4 4.5"
+        start, end, middle = (
+            frame.at(operation.start_ns),
+            frame.at(operation.end_ns),
+            rows[operation.client],
+        )
+        yield operation_bar(operation, start, end, middle, frame.side.load_start_ns)
+        switch_x = None if operation.turned_ns is None else frame.at(operation.turned_ns)
+        if switch_x is not None and frame.x.start < switch_x < frame.x.end:
+            chevron = f"{svg.move(switch_x - 2, middle - 4.5)}l4 4.5l-4 4.5"
             yield svg.path([chevron], "turn")
 
 
 def operation_bar(
     each: OperationMark, start: float, end: float, middle: float, origin_ns: int
 ) -> str:
-    """Return one operation: colour and pattern are its outcome, thickness whether it writes."""
+    """Return an operation's bar: colour and pattern show the outcome, thickness read or write."""
     height = BAR_HEIGHTS.get(each.kind, WRITE_HEIGHT)
     begun = formats.moment(each.start_ns, origin_ns)
     box = (start, middle - height / 2, max(end - start, 2.0), height)

@@ -1,6 +1,6 @@
-"""What became of each fault and of the data, in full: the tables and sentences of one side each.
+"""Detailed tables and text for each side: conflicts, convergence and failovers.
 
-What a measure says already is not said again here.
+Values that are already reported as metrics are not repeated here.
 """
 
 from collections.abc import Iterable, Sequence
@@ -20,7 +20,7 @@ DIFFERING_KEYS_MAX = 50
 VERSIONS_MAX = 10
 ROWS_MAX = 100
 NAMES_MAX = 100
-_SPANS = ("duration_ns", "outage_ns", "age_ns", "after_fault_ns")  # other nanoseconds are moments
+_SPANS = ("duration_ns", "outage_ns", "age_ns", "after_fault_ns")  # other _ns are timestamps
 
 
 def _table(
@@ -31,27 +31,29 @@ def _table(
     note: str = "",
     total: int | None = None,
 ) -> Iterable[Table]:
-    """Yield the table of some records, without columns that tell nothing; none without records.
+    """Yield a table of ``records`` without its empty columns; nothing if there are no records.
 
-    ``columns`` are "heading = field", or the field alone, with semicolons between. ``total`` is how
-    many records there are, where the findings hold the first of them.
+    ``columns`` is a semicolon-separated list of "heading = field" or "field". ``total`` is the full
+    number of records, for lists that the findings store truncated.
     """
-    parted = [each.strip().partition(" = ") for each in columns.split(";")]
-    fields = [field or heading for heading, _, field in parted]
+    specs = [spec.strip().partition(" = ") for spec in columns.split(";")]
+    fields = [field or heading for heading, _, field in specs]
     rows = [
-        [_shown(field, attrgetter(field)(each), origin_ns) for field in fields]
-        for each in records[:ROWS_MAX]
+        [_shown(field, attrgetter(field)(record), origin_ns) for field in fields]
+        for record in records[:ROWS_MAX]
     ]
     if rows:
         left_out = formats.shown_of(len(rows), len(records) if total is None else total)
-        told = [any(cell != formats.DASH for cell in column) for column in zip(*rows, strict=True)]
-        headings = [heading for heading, _, _ in parted]
-        lines = [list(compress(each, told)) for each in (headings, *rows)]
+        non_empty = [
+            any(cell != formats.DASH for cell in column) for column in zip(*rows, strict=True)
+        ]
+        headings = [heading for heading, _, _ in specs]
+        lines = [list(compress(line, non_empty)) for line in (headings, *rows)]
         yield Table(title, lines[0], lines[1:], " ".join(filter(None, [note, left_out])))
 
 
 def _shown(field: str, value: Any, origin_ns: int) -> str:
-    """Return a value as the name of its field asks for."""
+    """Format a value according to its type and the unit in its field name."""
     name = field.rpartition(".")[2]
     match value:
         case None | "" | []:
@@ -82,7 +84,7 @@ def _names(names: Sequence[str], most: int = NAMES_MAX) -> str:
 
 
 def conflicts(run: RunFindings) -> list[Chapter]:
-    """Return what concurrency did on every side."""
+    """Return the conflict report of every side."""
     return [
         Chapter(name, list(_conflict_sentences(side)), list(_conflict_tables(side)))
         for name, side in run.sides.items()
@@ -90,35 +92,35 @@ def conflicts(run: RunFindings) -> list[Chapter]:
 
 
 def _conflict_sentences(side: SideFindings) -> Iterable[str]:
-    ledger = side.conflicts
+    report = side.conflicts
     if not any(side.operations.values()):
         yield "No operation was measured."
-    elif not ledger.pair_count and not ledger.sibling_sets and not ledger.vanished_count:
+    elif not report.pair_count and not report.sibling_sets and not report.vanished_count:
         yield "No concurrent versions were seen."
     losses = {
-        "lost writes": ledger.lost_count or 0,
-        "lost updates": ledger.lost_update_count or 0,
-        "discarded by last-write-wins": ledger.lww_discarded_count or 0,
+        "lost writes": report.lost_count or 0,
+        "lost updates": report.lost_update_count or 0,
+        "discarded by last-write-wins": report.lww_discarded_count or 0,
     }
-    for words, counts in (
+    for label, counts in (
         ("Data loss by kind", losses),
-        ("Acknowledged writes replaced unseen", ledger.vanished_by_cause),
-        ("How the sibling sets ended", ledger.ended),
-        ("Who resolved them by a write", ledger.resolvers),
-        ("What replicas did for each other", ledger.repairs),
+        ("Acknowledged writes replaced unseen", report.vanished_by_cause),
+        ("How the sibling sets ended", report.ended),
+        ("Who resolved them by a write", report.resolvers),
+        ("What replicas did for each other", report.repairs),
     ):
-        told = [_counted(name, count) for name, count in counts.items() if count]
-        if told:
-            yield f"{words}: {', '.join(told)}."
+        parts = [_counted(name, count) for name, count in counts.items() if count]
+        if parts:
+            yield f"{label}: {', '.join(parts)}."
 
 
 def _counted(name: str, count: int) -> str:
-    words = name.replace("_", " ")
-    return f"{words} {formats.byte_count(count) if 'bytes' in words else formats.count(count)}"
+    label = name.replace("_", " ")
+    return f"{label} {formats.byte_count(count) if 'bytes' in label else formats.count(count)}"
 
 
 def _conflict_tables(side: SideFindings) -> Iterable[Table]:
-    ledger, origin_ns = side.conflicts, side.load_start_ns
+    report, origin_ns = side.conflicts, side.load_start_ns
     table = partial(_table, origin_ns)
     yield from table(
         "Hints that waited for a node",
@@ -140,25 +142,25 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
         )
     yield from table(
         "The keys that suffered most",
-        ledger.worst_keys,
+        report.worst_keys,
         "key; replaced unseen = vanished; deletes undone = undone; differs at the end = differs;"
         "appeared; stale reads = stale_reads; most siblings = sibling_count_max;"
         "sibling sets = sibling_sets; pairs",
     )
     yield from table(
         "Acknowledged writes that were replaced by one that had not seen them",
-        ledger.vanished,
+        report.vanished,
         "write = write_id; key; value; acknowledged = acknowledged_ns; by = acknowledged_by;"
         "in its place = winner; cause; why",
-        total=ledger.vanished_count,
+        total=report.vanished_count,
     )
     yield from table(
         "Writes that took effect without an acknowledgement",
-        ledger.appeared,
+        report.appeared,
         "write = write_id; key; the client was told = outcome; error; at = told_ns;"
         "first read = seen_ns",
         "Without a first read only a replica held it.",
-        ledger.failed_visible + ledger.unknown_visible,
+        report.failed_visible + report.unknown_visible,
     )
     yield from table(
         "The stalest reads",
@@ -166,26 +168,26 @@ def _conflict_tables(side: SideFindings) -> Iterable[Table]:
         "client; operation; key; by = node; begun = at_ns; age = age_ns; returned",
         total=side.staleness.stale,
     )
-    if ledger.space_time is not None:
-        yield space_time.story(ledger.space_time, origin_ns)
-    if ledger.conflicts:
+    if report.space_time is not None:
+        yield space_time.story(report.space_time, origin_ns)
+    if report.conflicts:
         yield Table(
             "Concurrent versions and how they ended",
             ["key", "seen", "dot", "writer", "value", "via", "ended"],
-            [row for each in ledger.conflicts for row in _conflict_rows(each, origin_ns)],
-            formats.shown_of(len(ledger.conflicts), ledger.sibling_sets),
+            [row for conflict in report.conflicts for row in _conflict_rows(conflict, origin_ns)],
+            formats.shown_of(len(report.conflicts), report.sibling_sets),
         )
-    if ledger.pairs:
+    if report.pairs:
         yield Table(
             "Pairs of concurrent writes",
             ["key", "writer", "via", "when", "had read", "apart", "became"],
-            [row for pair in ledger.pairs for row in _pair_rows(pair, origin_ns)],
-            formats.shown_of(len(ledger.pairs), ledger.pair_count),
+            [row for pair in report.pairs for row in _pair_rows(pair, origin_ns)],
+            formats.shown_of(len(report.pairs), report.pair_count),
         )
 
 
 def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
-    """Yield a row for each write; only the first one repeats what they share."""
+    """Yield a row for each write; only the first row has the columns common to both."""
     apart = "overlap" if pair.apart_ns is None else formats.duration_ns(pair.apart_ns)
     shared = (pair.key, apart, pair.became)
     for write in (pair.first, pair.second):
@@ -202,7 +204,7 @@ def _pair_rows(pair: ConcurrentPair, origin_ns: int) -> Iterable[list[str]]:
 
 
 def _conflict_rows(conflict: Conflict, origin_ns: int) -> Iterable[list[str]]:
-    """Yield a row for each version; only the first one repeats what they share."""
+    """Yield a row for each version; only the first row has the columns common to all."""
     seen = formats.moment(conflict.at_ns, origin_ns)
     if conflict.node:
         seen += f" on {conflict.node}"
@@ -230,13 +232,13 @@ def _text(value: object) -> str:
 
 
 def _writer(name: str | None, outcome: str | None) -> str:
-    """Return whose write it is; acknowledged unless said."""
-    doubt = "" if outcome in (None, "ok") else f" ({outcome})"
-    return _text(name) + doubt
+    """Return the writer's name, with the outcome if the write was not acknowledged."""
+    suffix = "" if outcome in (None, "ok") else f" ({outcome})"
+    return _text(name) + suffix
 
 
 def convergence(run: RunFindings) -> list[Chapter]:
-    """Return how each side's replicas became equal after healing."""
+    """Return how each side's replicas converged after the faults were healed."""
     return [Chapter(name, list(_convergence(side))) for name, side in run.sides.items()]
 
 
@@ -264,7 +266,7 @@ def _convergence(side: SideFindings) -> Iterable[str]:
 
 
 def failovers(run: RunFindings) -> list[Chapter]:
-    """Return the failover ledger of every side with a fault."""
+    """Return the failover report of every side."""
     none = ["No fault of this run has a failover ledger."]
     return [
         Chapter(name, [] if side.failovers else none, list(_failover_tables(side)))
@@ -334,8 +336,12 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
     expected = failover.prediction
     if expected is not None:
         mean, low, high = (
-            formats.duration_ns(each)
-            for each in (expected.detected_ns, expected.detected_low_ns, expected.detected_high_ns)
+            formats.duration_ns(delay_ns)
+            for delay_ns in (
+                expected.detected_ns,
+                expected.detected_low_ns,
+                expected.detected_high_ns,
+            )
         )
         elected_ns = expected.elected_ns
         elected = "" if elected_ns is None else f"; elected after {formats.duration_ns(elected_ns)}"

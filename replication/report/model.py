@@ -1,7 +1,7 @@
-"""The summary of a run as plain data: what every renderer shows.
+"""The summary of a run as plain data, the input of every renderer.
 
-All text is final (``formats.readable``), and not yet escaped for any language. Rows stand side by
-side, one cell per side; tables belong to one side.
+All text is final (``formats.readable``) but not yet escaped for any output format. A row has one
+cell per side; a table belongs to one side.
 """
 
 import re
@@ -30,7 +30,7 @@ class Row:
 
     label: str
     cells: dict[str, Cell]  # side -> value; a side that is absent shows a dash
-    note: str = ""  # what leaderless is next to leader: "2.4 times longer"
+    note: str = ""  # leaderless compared with leader: "2.4 times longer"
     headline: bool = True  # belongs on the first screen; the others only where there is room
 
     def text(self, side: str) -> str:
@@ -49,19 +49,19 @@ class Section:
 
 @dataclass(frozen=True, slots=True)
 class Table:
-    """A ledger of one side: columns and rows of text, with what was left out said in ``note``."""
+    """A detail table of one side, as text; ``note`` says what was omitted."""
 
     title: str
     columns: list[str]
     rows: list[list[str]]
     note: str = ""
-    # Of the sides in a comparison, by the head of their column or the label of their row.
+    # Configuration of each side in a comparison, by its column heading or row label.
     configurations: dict[str, str] = field(default_factory=dict)
 
 
 @dataclass(frozen=True, slots=True)
 class Chapter:
-    """What one side has to say on a subject: sentences, then tables."""
+    """One side's report on a subject: sentences, then tables."""
 
     side: str
     sentences: list[str]
@@ -70,7 +70,7 @@ class Chapter:
 
 @dataclass(frozen=True, slots=True)
 class WitnessText:
-    """One witness, ready to be read."""
+    """One witness of a violation, formatted for display."""
 
     anchor: str
     words: str
@@ -81,13 +81,13 @@ class WitnessText:
 
     @property
     def told(self) -> str:
-        """The words with the first causes, for renderers without a list of them."""
+        """The description and its first two causes, for renderers that do not list causes."""
         return " ".join([self.words, *self.causes[:2]])
 
 
 @dataclass(frozen=True, slots=True)
 class Judgement:
-    """One check of one side, in full."""
+    """The full result of one check on one side."""
 
     side: str
     finding: Finding
@@ -101,21 +101,21 @@ class Judgement:
 
     @property
     def more(self) -> str:
-        """Return "and 12 further violations" if there are more than witnesses."""
+        """Return "and 12 further violations" if there are more violations than witnesses."""
         hidden = self.finding.violations - len(self.witnesses)
         shown = bool(self.witnesses) and hidden > 0
         return f"and {formats.plural(hidden, 'further violation')}" if shown else ""
 
     @property
     def needs_words(self) -> bool:
-        """Whether a reader of the first screen must be told why."""
+        """Whether the verdict needs an explanation on the first screen."""
         verdict = self.finding.verdict
         return verdict is Verdict.VIOLATED or (verdict is Verdict.UNKNOWN and self.finding.promised)
 
 
 @dataclass(frozen=True, slots=True)
 class TrustMark:
-    """Something to know before trusting the numbers. ``serious`` ones stand beside the verdict."""
+    """A caveat about the results. ``serious`` ones appear next to the verdict."""
 
     side: str | None  # None: the whole run
     words: str
@@ -146,53 +146,55 @@ class Head:
 
     @property
     def kept(self) -> str:
-        """Return "Raft kept its promises", or why that is not known."""
-        found = self.found
-        if found.verdict is Verdict.VIOLATED:
+        """Return whether the side met its guarantees, or why that is unknown, as a sentence."""
+        side = self.found
+        if side.verdict is Verdict.VIOLATED:
             return f"{self.title} broke a promise"
-        if found.problems:
-            return f"{self.title} could not be judged: {found.problems[0]}"
-        if found.promises_nothing and found.doubt is None:
+        if side.problems:
+            return f"{self.title} could not be judged: {side.problems[0]}"
+        if side.promises_nothing and side.doubt is None:
             return f"{self.title} gives no guarantees and is checked against the expectations only"
-        if found.promises_nothing:
+        if side.promises_nothing:
             return f"{self.title} promises nothing that could be judged"
-        if found.verdict is Verdict.VALID:
-            doubt = f", but {found.doubt}" if found.doubt else ""
+        if side.verdict is Verdict.VALID:
+            doubt = f", but {side.doubt}" if side.doubt else ""
             return f"{self.title} kept its promises{doubt}"
-        unknown = (each for each in found.findings.values() if each.verdict is Verdict.UNKNOWN)
-        reason = next(each.reason or each.summary for each in unknown if each.promised)
+        unknown = (
+            finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN
+        )
+        reason = next(finding.reason or finding.summary for finding in unknown if finding.promised)
         return f"{self.title} could not be judged: {reason}"
 
 
 def remarks(found: Sequence[RunFindings]) -> list[str]:
-    """Return what belongs to all figures of these runs, and the conditions of each database.
+    """Return the notes on the results of these runs, and the conditions of each database.
 
-    Of a database with several settings, only what differs is said again.
+    For a database with several configurations, only the sentences that differ are added.
     """
-    said = {run.remark for run in found}
-    words = [*said] if len(said) == 1 and "" not in said else []
-    known: dict[str, dict[str, None]] = {}  # sentences by the title that stands before them
+    distinct = {run.remark for run in found}
+    notes = [*distinct] if len(distinct) == 1 and "" not in distinct else []
+    known: dict[str, dict[str, None]] = {}  # sentences so far, by database title
     for side in (side for run in found for side in run.sides.values() if side.conditions):
         title, _, text = side.conditions.partition(": ")
         sentences = _SENTENCES.split(text)
         before = known.setdefault(title, {})
-        if new := [each for each in sentences if each not in before]:
-            words.append(f"{title}: {' '.join(new)}")
+        if new := [sentence for sentence in sentences if sentence not in before]:
+            notes.append(f"{title}: {' '.join(new)}")
             before.update(dict.fromkeys(new))
-    return [*words, *client_remarks(found)]
+    return [*notes, *client_remarks(found)]
 
 
 def missed_words(verdicts: Sequence[Verdict]) -> str:
-    """Return how to begin where not all is VALID."""
+    """Return the opening phrase for a result in which not all verdicts are VALID."""
     return "Not as expected" if Verdict.VIOLATED in verdicts else "Not all could be judged"
 
 
 @dataclass(frozen=True, slots=True)
 class Summary:
-    """Everything that is said of a run in words and numbers."""
+    """All text and numbers reported for a run."""
 
     run: RunFindings  # with readable text
-    short: list[Row]  # the few that matter
+    short: list[Row]  # the headline metrics
     verdicts: list[Section]
     measures: list[Section]
     judgements: list[Judgement]
@@ -202,7 +204,7 @@ class Summary:
     freshness: list[Chapter]
     convergence: list[Chapter]
     trust: list[TrustMark]
-    differing_settings: Table  # that are not the same on both sides
+    differing_settings: Table  # between the sides
     common_settings: list[tuple[str, str]]
 
     @property
@@ -216,7 +218,7 @@ class Summary:
 
     @property
     def remarks(self) -> list[str]:
-        """The sentences that belong to the figures."""
+        """The notes that accompany the results."""
         return remarks([self.run])
 
     @property
@@ -226,25 +228,25 @@ class Summary:
 
     @property
     def verdict_words(self) -> str:
-        """Say which side kept its promises, and how many expectations were met."""
-        words = [head.kept for head in self.heads]
-        if results := [each.verdict for each in self.run.expectations]:
+        """Say which side met its guarantees, and how many expectations were met."""
+        clauses = [head.kept for head in self.heads]
+        if results := [result.verdict for result in self.run.expectations]:
             met = results.count(Verdict.VALID)
-            words.append(f"{met} of {formats.plural(len(results), 'expectation')} met")
-        return ("; ".join(words) or "nothing was judged") + "."
+            clauses.append(f"{met} of {formats.plural(len(results), 'expectation')} met")
+        return ("; ".join(clauses) or "nothing was judged") + "."
 
     @property
     def shortfall(self) -> str:
-        """Say why the run is no pass: the first expectation that was not met, or who kept what."""
-        for each in self.run.expectations:
-            if each.verdict is not Verdict.VALID:
-                return f"{each.side}: {each.words}; it was {each.observed or 'not seen'}."
+        """Say why the run did not pass: its first unmet expectation, or each side's verdict."""
+        for result in self.run.expectations:
+            if result.verdict is not Verdict.VALID:
+                return f"{result.side}: {result.words}; it was {result.observed or 'not seen'}."
         return "" if self.run.verdict is Verdict.VALID else self.verdict_words
 
     @property
     def as_expected(self) -> str:
-        """Say how many expectations were met, and why the run is no pass; nothing is said twice."""
-        results = [each.verdict for each in self.run.expectations]
+        """Say how many expectations were met and why the run did not pass, without repetition."""
+        results = [result.verdict for result in self.run.expectations]
         met, total = results.count(Verdict.VALID), len(results)
         if met < total:
             return f"{missed_words(results)} ({met} of {total}): {self.shortfall}"
@@ -254,7 +256,7 @@ class Summary:
 
     @property
     def note_title(self) -> str:
-        """The heading over the comparisons: which side they speak of."""
+        """The heading of the comparison column, which names the side that is compared."""
         return f"{self.heads[1].side} is" if len(self.heads) == 2 else ""
 
     def side_by_side(self, section: Section) -> Table:
@@ -268,12 +270,18 @@ class Summary:
 
     @property
     def expected(self) -> Table:
-        """What was expected of the run, and what became of it."""
+        """The table of the run's expectations and their results."""
         return Table(
             "What was expected",
             ["place", "side", "expected", "observed", "result"],
             [
-                [each.place, each.side, each.words, each.observed, formats.EXPECTED[each.verdict]]
-                for each in self.run.expectations
+                [
+                    result.place,
+                    result.side,
+                    result.words,
+                    result.observed,
+                    formats.EXPECTED[result.verdict],
+                ]
+                for result in self.run.expectations
             ],
         )

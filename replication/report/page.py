@@ -1,4 +1,4 @@
-"""report.html, one file that needs no network and no script, and its twin for pull requests."""
+"""report.html, which works offline and without JavaScript, and its Markdown version."""
 
 import tomllib
 from collections.abc import Sequence
@@ -24,18 +24,18 @@ from replication.report import (
 from replication.report import trace as steps
 from replication.report.model import Cell, Judgement, Summary, Table
 
-ROWS_MAX = 20  # of a ledger: a pull request is read, not searched; the page has more
+ROWS_MAX = 20  # per table in Markdown, to keep pull requests short; the HTML report has more
 # Backslash escapes work for every ASCII punctuation sign (CommonMark §2.4); "|" ends a table cell
 # even inside code.
-_ESCAPES = str.maketrans({each: f"\\{each}" for each in "\\`*_{}[]<>#|~$@!&"})
+_ESCAPES = str.maketrans({char: f"\\{char}" for char in "\\`*_{}[]<>#|~$@!&"})
 
-Swatch = tuple[Markup, str]  # one entry of a legend: a drawing and its words
+Swatch = tuple[Markup, str]  # one entry of a legend: a symbol and its label
 
 
 def page(summary: Summary, trace: Trace | None = None) -> str:
-    """Return the page, which begins with the trace of what went wrong, if there is one.
+    """Return the HTML report, which begins with the failure trace if there is one.
 
-    Everything that came from outside is escaped by the template.
+    The template escapes all untrusted text.
     """
     drawing, marks = figure.figure(summary)
     sides = summary.run.sides.values()
@@ -58,9 +58,9 @@ def page(summary: Summary, trace: Trace | None = None) -> str:
         simulated=all(side.simulated for side in sides),
         visibility=visibility.drawing(summary),
         legends=[
-            [_box(f"bar {each}", each) for each in figure.OUTCOMES],
-            [_kind(each) for each in figure.SHAPES if each in kinds],
-            [_box(f"role {each}", each) for each in figure.ROLES if each in roles],
+            [_box(f"bar {outcome}", outcome) for outcome in figure.OUTCOMES],
+            [_kind(kind) for kind in figure.SHAPES if kind in kinds],
+            [_box(f"role {role}", role) for role in figure.ROLES if role in roles],
         ],
         first_violation=_first_violation(summary.judgements),
     )  # fmt: skip
@@ -68,7 +68,7 @@ def page(summary: Summary, trace: Trace | None = None) -> str:
 
 @lru_cache(maxsize=1)
 def environment() -> Environment:
-    """Return the templates of all pages."""
+    """Return the Jinja environment of all templates."""
     environment = Environment(
         loader=PackageLoader("replication.report"),
         autoescape=True,
@@ -77,8 +77,8 @@ def environment() -> Environment:
         lstrip_blocks=True,
     )
     environment.filters["verdict_class"] = verdict_class
-    words = files("replication.report").joinpath("templates", "glossary.toml")
-    environment.globals["glossary"] = tomllib.loads(words.read_text(encoding="utf-8")).items()
+    glossary = files("replication.report").joinpath("templates", "glossary.toml")
+    environment.globals["glossary"] = tomllib.loads(glossary.read_text(encoding="utf-8")).items()
     environment.globals["utc"] = formats.utc
     environment.globals |= {
         "marked": steps.marked,
@@ -97,8 +97,8 @@ def traced(trace: Trace) -> str:
 def markdown(summary: Summary, whole: bool = True) -> str:
     """Return the report as GitHub-flavoured Markdown.
 
-    If not ``whole``, its beginning: the answer, every measure side by side, the reasons of the
-    verdicts.
+    If not ``whole``, return only the first part: the answer, all metrics side by side, and the
+    reasons for the verdicts.
     """
     return _template("report.md").render(
         summary=summary, whole=whole, rows_max=ROWS_MAX, code=_code
@@ -106,13 +106,13 @@ def markdown(summary: Summary, whole: bool = True) -> str:
 
 
 def picture(summary: Summary) -> str:
-    """Return the picture that answers the question as an SVG file, which needs no page."""
+    """Return the overview chart as a standalone SVG file."""
     style = files("replication.report").joinpath("templates", "report.css")
     rules = f"<style><![CDATA[{style.read_text(encoding='utf-8')}]]></style>"
-    look = "font-family: system-ui, sans-serif; background: var(--paper)"
-    about = f'xmlns="http://www.w3.org/2000/svg" style="{look}"'
+    css = "font-family: system-ui, sans-serif; background: var(--paper)"
+    attributes = f'xmlns="http://www.w3.org/2000/svg" style="{css}"'
     begin, _, rest = str(figure.outcomes(summary)).partition(">")
-    return f"{begin} {about}>{rules}{rest}\n"
+    return f"{begin} {attributes}>{rules}{rest}\n"
 
 
 def short_markdown(
@@ -122,7 +122,7 @@ def short_markdown(
     notes: Sequence[str],
     again: str = "",
 ) -> str:
-    """Return what a terminal shows of one or several runs, to be shared."""
+    """Return the terminal summary of one or more runs as Markdown, for sharing."""
     return _template("short.md").render(
         question=question, answers=answers, table=table, notes=notes, again=again, code=_code
     )
@@ -154,16 +154,16 @@ def verdict_class(item: Cell | Finding | None) -> str:
 
 
 def _first_violation(judgements: list[Judgement]) -> tuple[str, str] | None:
-    """Return (anchor, words) of the earliest witness, of broken promises first."""
-    found = [
+    """Return (anchor, link text) of the earliest witness, preferring violated guarantees."""
+    candidates = [
         (not judgement.finding.promised, witness.at_s is None, witness.at_s or 0.0, witness.anchor)
         for judgement in judgements
         if judgement.finding.verdict is Verdict.VIOLATED
         for witness in judgement.witnesses
     ]
-    if not found:
+    if not candidates:
         return None
-    unpromised, _, _, anchor = min(found)
+    unpromised, _, _, anchor = min(candidates)
     return anchor, "See the first anomaly" if unpromised else "See how a promise was broken"
 
 
@@ -173,7 +173,7 @@ def _swatch(content: str, words: str) -> Swatch:
 
 
 def _box(class_: str, words: str, height: float = 10) -> Swatch:
-    """Return the entry of a bar; what failed has a pattern besides its colour."""
+    """Return the legend entry of a bar; failures are hatched as well as coloured."""
     place = (1, 6 - height / 2, 20, height)
     pattern = svg.rect(*place, "hatched", rx=2) if words == "fail" else ""
     return _swatch(svg.rect(*place, class_, rx=2) + pattern, words)
@@ -185,7 +185,7 @@ def _kind(kind: str) -> Swatch:
 
 
 def _picture_legend(kinds: list[str]) -> list[Swatch]:
-    """Return the legend of a large picture with these kinds of marks."""
+    """Return the legend of a lane diagram with these kinds of marks."""
     return [
         _box("op ok", "read", lanes.BAR_HEIGHTS["get"]),
         _box("op ok", "write", lanes.WRITE_HEIGHT),

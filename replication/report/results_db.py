@@ -1,17 +1,17 @@
 """results.db: all runs in one SQLite file, made for SQL and for Datasette.
 
-``measures`` has a row for each measure that a side has, durations in milliseconds. All other tables
-are made from the types of the findings, so a new field is a new column by itself:
+``measures`` has a row for each metric of each side, with durations in milliseconds. All other
+tables are derived from the types of the findings, so a new field automatically becomes a column:
 
 - ``runs``, ``sides`` and each list of records in them (``faults``, ``failovers``, ``leases``) have
   the names and values of ``findings.json``. Times are nanoseconds since the run began.
-- The columns of a record within a record begin with its name: ``handoffs.during_p99_ms``.
+- The columns of a nested record are prefixed with its name: ``handoffs.during_p99_ms``.
 - A list within a record is a table too, and repeats the first column of that record:
   ``failovers JOIN failovers_steps USING (run, side, fault)``.
 
-Importing a run again replaces its rows. Two runs may write at the same time: each import is one
-transaction that takes the write lock before it reads (a read that turns into a write could only
-fail), and waits for the other one.
+Importing a run again replaces its rows. Two runs may write concurrently: each import is one
+transaction that waits for the write lock before it reads, because upgrading a read transaction
+would fail instead of waiting.
 """
 
 import json
@@ -33,15 +33,15 @@ from replication.plan.measures import MEASURES, Measure, Subject, Unit, unit_ns
 from replication.report import first_schema
 
 BUSY_TIMEOUT_S = 30.0
-SCHEMA_VERSION = 6  # tables and columns that are only added need no new one
+SCHEMA_VERSION = 6  # adding tables or columns needs no new version
 
-# What only the page draws: most of what findings.json weighs.
+# Fields used only for charts. They make up most of findings.json and are not imported.
 _DRAWN = {"latency_points", "roles", "picture", "space_time", "buckets", "watched", "open_sets"}
-# "check" and "index" are words of SQL: every query would have to quote them.
+# "check" and "index" are SQL keywords: every query would have to quote them.
 _RENAMED = {"family": "side", "check": "check_name", "index": "log_index"}
 _TYPES: dict[Any, type] = {int | None: int, bool | None: int, float | None: float}
 
-# Rows that an earlier release wrote, or will write, have the first definitions of the metrics.
+# Rows written by an earlier release, even after this one, use version 1 of the metric definitions.
 _DEFINITIONS = "metric_definitions"
 _DEFAULTS = {_DEFINITIONS: 1}
 
@@ -50,19 +50,19 @@ _Row = tuple[Any, ...]
 
 
 def import_run(path: Path, run_id: str, run: RunFindings) -> None:
-    """Write ``run`` under the name of its folder; what stood under that name is replaced.
+    """Write ``run`` under its directory name ``run_id``, replacing any rows with that name.
 
-    A damaged file is put aside, and a new one begun: everything in it is also with the runs. Raises
-    ConfigError when the file is no results database or was made by a newer version.
+    A corrupt file is renamed and a new one is created; the run directories hold the same data.
+    Raises ConfigError if the file is not a results database or was written by a newer version.
     """
     try:
         _import_run(path, run_id, run)
     except sqlite3.DatabaseError as error:
         if not _is_damage(error):
             raise
-        for each in (path, *(path.with_name(f"{path.name}{end}") for end in ("-wal", "-shm"))):
-            if each.exists():
-                each.replace(each.with_name(f"{each.name}.damaged"))
+        for file in (path, *(path.with_name(f"{path.name}{end}") for end in ("-wal", "-shm"))):
+            if file.exists():
+                file.replace(file.with_name(f"{file.name}.damaged"))
         _import_run(path, run_id, run)
 
 
@@ -81,11 +81,11 @@ def _import_run(path: Path, run_id: str, run: RunFindings) -> None:
         first_schema.copy_runs(connection)
         for name, query in _VIEWS.items():
             database.create_view(name, query, replace=True)
-        connection.commit()  # closing without it undoes everything
+        connection.commit()  # closing without a commit rolls back
 
 
 def verdicts(path: Path) -> dict[str, str]:
-    """Return run folder name -> verdict of what was imported; empty when there is nothing."""
+    """Return the verdict of each imported run by directory name; empty if none can be read."""
     if not path.is_file():
         return {}
     try:
@@ -108,13 +108,13 @@ def _open(path: Path) -> sqlite3.Connection:
 
 
 def _enable_wal(connection: sqlite3.Connection) -> None:
-    """Let readers and a writer work at once. The switch itself ignores the busy timeout."""
-    give_up = time.monotonic() + BUSY_TIMEOUT_S
+    """Allow readers concurrent with a writer. Retries, as the switch ignores the busy timeout."""
+    deadline = time.monotonic() + BUSY_TIMEOUT_S
     while True:
         try:
             connection.execute("PRAGMA journal_mode = WAL")
         except sqlite3.OperationalError as error:
-            if "locked" not in str(error) or time.monotonic() > give_up:
+            if "locked" not in str(error) or time.monotonic() > deadline:
                 raise
             time.sleep(0.01)
         else:
@@ -129,9 +129,9 @@ def _set_older_tables_aside(connection: sqlite3.Connection, path: Path) -> None:
     if version < SCHEMA_VERSION:
         tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
         for (name,) in connection.execute(tables).fetchall():
-            # Copied, not renamed: that fails where somebody's own view names what has gone.
-            aside = f"{name}_of_schema_{version}"
-            connection.execute(f'CREATE TABLE "{aside}" AS SELECT * FROM "{name}"')
+            # Copy and drop: a rename fails if a user's view refers to a missing table or column.
+            backup = f"{name}_of_schema_{version}"
+            connection.execute(f'CREATE TABLE "{backup}" AS SELECT * FROM "{name}"')
             connection.execute(f'DROP TABLE "{name}"')
         connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
 
@@ -151,9 +151,10 @@ def _replace_rows(
 def _tables(
     table: str, keys: _Columns, kind: Any, found: list[tuple[_Row, Any]]
 ) -> Iterator[tuple[str, _Columns, list[_Row]]]:
-    """Yield the table of the records of a kind, and one for each list of records in them.
+    """Yield the table for records of type ``kind``, and one for each list of records in them.
 
-    ``found`` has each record behind the values of ``keys``, with which its row begins.
+    ``found`` holds (key values, record) pairs. A row starts with the values of the columns
+    ``keys``.
     """
     columns, paths, lists = dict(keys), [], []
     for path, hint, inner in _fields(kind):
@@ -163,25 +164,25 @@ def _tables(
             paths.append(path)
         else:
             lists.append((name, path, inner))
-    rows = [(*key, *(_storable(_follow(each, path)) for path in paths)) for key, each in found]
+    rows = [(*key, *(_storable(_follow(parent, path)) for path in paths)) for key, parent in found]
     yield table, columns, rows
 
-    # A run is known by ``run`` alone.
+    # The column ``run`` alone identifies a run.
     repeated = 1 if table == "runs" else len(keys) + 1
-    before = "" if table in ("runs", "sides") else f"{table}_"
+    prefix = "" if table in ("runs", "sides") else f"{table}_"
     for name, path, inner in lists:
         listed = [
             (row[:repeated], record)
-            for row, (_, each) in zip(rows, found, strict=True)
-            for record in _listed(_follow(each, path))
+            for row, (_, parent) in zip(rows, found, strict=True)
+            for record in _listed(_follow(parent, path))
         ]
-        yield from _tables(before + name, dict(islice(columns.items(), repeated)), inner, listed)
+        yield from _tables(prefix + name, dict(islice(columns.items(), repeated)), inner, listed)
 
 
 def _fields(kind: Any, within: tuple[str, ...] = ()) -> Iterator[tuple[tuple[str, ...], Any, Any]]:
-    """Yield path and type of each field, and of which records it is a list, if it is one."""
+    """Yield (path, type, record type) of each field; the last is None unless it lists records."""
     for name, hint in get_type_hints(kind).items():
-        inner = next((each for each in (hint, *get_args(hint)) if is_dataclass(each)), None)
+        inner = next((option for option in (hint, *get_args(hint)) if is_dataclass(option)), None)
         if name in _DRAWN:
             continue
         if inner is None or get_origin(hint) in (list, dict):
@@ -215,23 +216,23 @@ _MEASURES: _Columns = {
 
 
 def _measures(run_id: str, run: RunFindings) -> Iterator[_Row]:
-    for side, found in run.sides.items():
-        for each in MEASURES:
-            value = measure(found, each.path)
+    for side, findings in run.sides.items():
+        for metric in MEASURES:
+            value = measure(findings, metric.path)
             if value is None:
                 continue
-            unit: str = each.unit
+            unit: str = metric.unit
             if unit is Unit.DURATION:
-                unit, value = "ms", value * unit_ns(each.path) / 1e6
-            yield run_id, side, each.name, each.label, unit, value, run.metric_definitions
+                unit, value = "ms", value * unit_ns(metric.path) / 1e6
+            yield run_id, side, metric.name, metric.label, unit, value, run.metric_definitions
 
 
 def _view(measures: Iterable[Measure]) -> str:
-    """Return a query with a row for each side and a column for each of the measures."""
+    """Return a query with a row for each side and a column for each metric."""
     columns = "".join(
-        f", max(value) FILTER (WHERE measures.name = '{each.name}')"
-        f" AS {each.name.replace('-', '_')}{'_ms' if each.unit is Unit.DURATION else ''}"
-        for each in measures
+        f", max(value) FILTER (WHERE measures.name = '{metric.name}')"
+        f" AS {metric.name.replace('-', '_')}{'_ms' if metric.unit is Unit.DURATION else ''}"
+        for metric in measures
     )
     return f"""
         SELECT datetime(started_unix_ns / 1000000000, 'unixepoch') AS started,
@@ -245,7 +246,7 @@ def _view(measures: Iterable[Measure]) -> str:
 
 
 _VIEWS = {
-    "comparison": _view(each for each in MEASURES if each.main or each.subject is Subject.COST),
-    "failover_report": _view(each for each in MEASURES if each.subject is Subject.FAILOVER),
-    "conflict_report": _view(each for each in MEASURES if each.subject is Subject.DATA),
+    "comparison": _view(m for m in MEASURES if m.main or m.subject is Subject.COST),
+    "failover_report": _view(m for m in MEASURES if m.subject is Subject.FAILOVER),
+    "conflict_report": _view(m for m in MEASURES if m.subject is Subject.DATA),
 }

@@ -1,4 +1,4 @@
-"""The measures of all sides, row by row, from the one table of measures."""
+"""Rows of the side-by-side metrics table, built from the metric definitions in ``MEASURES``."""
 
 from collections.abc import Collection, Iterator, Mapping, Sequence
 from dataclasses import replace
@@ -40,21 +40,21 @@ _FACTORS = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 
 ROWS_MAX = 7  # of the short table
-NOT_SEEN = "not seen"  # from outside
-OTHER_DISK = "other disk"  # a simulated one, beside real ones
+NOT_SEEN = "not seen"  # cannot be observed from outside the nodes
+OTHER_DISK = "other disk"  # a simulated disk, while other sides use real disks
 
 
-Columns = Mapping[str, Sequence[SideFindings]]  # of several runs with other seeds the median
+Columns = Mapping[str, Sequence[SideFindings]]  # one entry per seed; cells show the median
 
 
 def short(columns: Columns, asked: Sequence[str]) -> list[Row]:
-    """Return the few rows that matter: those that the question is about, then what differs.
+    """Return the headline rows: the metrics in ``asked``, then those on which the sides differ.
 
-    Of the others the data come first: who lost a write does not care how fast that was.
+    Among the latter, data integrity metrics come first: a lost write matters more than latency.
     """
 
     sides = [side for several in columns.values() for side in several]
-    # With faults, an average over the whole run hides them: their window takes its place.
+    # A whole-run average hides the effect of faults, so the fault-window metric replaces it.
     windowed = {
         metric.name.removeprefix("fault-")
         for metric in MEASURES
@@ -78,24 +78,24 @@ def short(columns: Columns, asked: Sequence[str]) -> list[Row]:
 
 
 def sections(run: RunFindings) -> list[Section]:
-    """Return the measures that this run has, under their headings."""
-    found = []
+    """Return the metrics of this run, grouped by subject."""
+    result = []
     columns = {name: [side] for name, side in run.sides.items()}
     for subject in Subject:
         rows = [
             row
-            for each in _measures(columns, run.measures)
-            if each.subject is subject and (row := _row(each, columns, run.measures))
+            for metric in _measures(columns, run.measures)
+            if metric.subject is subject and (row := _row(metric, columns, run.measures))
         ]
         if subject is Subject.CLIENTS and any(side.leader_regions for side in run.sides.values()):
             rows.append(_leaders(run))
         if rows:
-            found.append(Section(subject.value, rows, _ABOUT.get(subject, "")))
-    return found
+            result.append(Section(subject.value, rows, _ABOUT.get(subject, "")))
+    return result
 
 
 def _leaders(run: RunFindings) -> Row:
-    """Return where the leader of each side was: it decides who waits for how long."""
+    """Return the row with the region of each side's leader, which determines client latency."""
     cells = {
         name: Cell(formats.sentence(", then ".join(side.leader_regions) or formats.DASH))
         for name, side in run.sides.items()
@@ -123,8 +123,8 @@ def _measures(columns: Columns, asked: Sequence[str]) -> Iterator[Measure]:
 
 
 def _any_below(limit: float, metric: Measure, sides: Sequence[SideFindings]) -> bool:
-    found = (measure(side, metric.path) for side in sides)
-    return any(value is not None and value < limit for value in found)
+    values = (measure(side, metric.path) for side in sides)
+    return any(value is not None and value < limit for value in values)
 
 
 def _label(metric: Measure, columns: Columns) -> str:
@@ -133,35 +133,35 @@ def _label(metric: Measure, columns: Columns) -> str:
     resolution = find_measure(f"{metric.name}-resolution")
     if resolution is None:
         return label
-    found = (measure(side, resolution.path) for sides in columns.values() for side in sides)
-    coarsest = max(filter(None, found), default=None)
+    values = (measure(side, resolution.path) for sides in columns.values() for side in sides)
+    coarsest = max(filter(None, values), default=None)
     return f"{label} (resolution {written(resolution.path, coarsest)})" if coarsest else label
 
 
 def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
-    """Return the row of a measure, None where it would tell nothing."""
+    """Return the row of a metric, or None if it carries no information."""
     mixed = have_other_disks(side for sides in columns.values() for side in sides)
     withheld = {
         name: "".join({_withheld(each, side, mixed=mixed) for side in sides})
         for name, sides in columns.items()
     }
-    found = {
+    samples = {
         name: []
         if withheld[name]
         else [value for side in sides if (value := measure(side, each.path)) is not None]
         for name, sides in columns.items()
     }
-    values = {name: median(several) if several else None for name, several in found.items()}
-    if not any(any(several) for several in found.values()) and not (
-        (each.main and (each.subject is not Subject.FAULTS or any(found.values())))
+    values = {name: median(several) if several else None for name, several in samples.items()}
+    if not any(any(several) for several in samples.values()) and not (
+        (each.main and (each.subject is not Subject.FAULTS or any(samples.values())))
         or each.name in asked
     ):
         return None
-    texts = {name: withheld[name] or with_range(each, several) for name, several in found.items()}
+    texts = {name: withheld[name] or with_range(each, several) for name, several in samples.items()}
     for name, sides in columns.items():
-        if found[name] and any(is_lower_bound(side, each.path) for side in sides):
+        if samples[name] and any(is_lower_bound(side, each.path) for side in sides):
             texts[name] = f"≥ {texts[name]}"
-    # Sides run one after the other: on a busy machine each met another one.
+    # Sides run one after the other, so on a busy machine they ran under different background load.
     busy = any(side.machine.too_busy for sides in columns.values() for side in sides)
     return Row(
         label=_label(each, columns),
@@ -172,10 +172,10 @@ def _row(each: Measure, columns: Columns, asked: Collection[str]) -> Row | None:
 
 
 def _withheld(each: Measure, side: SideFindings, *, mixed: bool) -> str:
-    """Return what stands in place of a measure that would mislead; "" if it is shown.
+    """Return the placeholder for a metric that would mislead, or "" if the metric is shown.
 
-    Only our own nodes know some of them. ``mixed``: some sides had simulated disks, and some real
-    ones.
+    Only the built-in nodes report some metrics. ``mixed`` means that some sides had simulated disks
+    and others real ones.
     """
     if side.polled_every_ns > 0 and each.inside:
         return NOT_SEEN
@@ -185,7 +185,7 @@ def _withheld(each: Measure, side: SideFindings, *, mixed: bool) -> str:
 
 
 def with_range(each: Measure, values: Sequence[float]) -> str:
-    """Return the value, of several the median with the lowest and the highest."""
+    """Return the median of ``values``, followed by their range if they differ."""
     if not values:
         return formats.DASH
     low, high = written(each.path, min(values)), written(each.path, max(values))
@@ -194,9 +194,9 @@ def with_range(each: Measure, values: Sequence[float]) -> str:
 
 
 def _tells(texts: Sequence[str]) -> bool:
-    """Whether a reader learns from a row: its sides differ, or there is only one.
+    """Return whether a row is informative: its sides differ, or there is only one side.
 
-    What happened to nobody, and cannot happen to some, is no difference.
+    A count of 0 next to a dash (not applicable) is not a difference.
     """
     if len(texts) == 1:
         return texts[0] != formats.DASH
@@ -204,7 +204,7 @@ def _tells(texts: Sequence[str]) -> bool:
 
 
 def _note(each: Measure, values: list[float | None]) -> str:
-    """Return what the second value is next to the first, nothing unless there are two."""
+    """Compare the second value with the first; "" unless there are exactly two."""
     if len(values) != 2 or each.unit in (Unit.SHARE, Unit.LEVEL) or each.better is Better.NEITHER:
         return ""
     more, less = _FACTORS.get(each.unit, ("more", "less"))

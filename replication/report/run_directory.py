@@ -1,4 +1,4 @@
-"""The folders of runs: ``runs/<UTC time>-<scenario>-<seed>/`` and the link ``runs/latest``."""
+"""Run directories, ``runs/<UTC time>-<scenario>-<seed>/``, and the symlink ``runs/latest``."""
 
 import json
 import logging
@@ -39,10 +39,10 @@ _TIME_FORMAT = "%Y%m%dT%H%M%SZ"
 _NAME = re.compile(r"(\d{8}T\d{6}Z)-(.+?)-(-?\d+)(?:\.(\d+))?")
 _SCENARIO_CHARACTERS_MAX = 60
 _SAME_SECOND_MAX = 1000
-RUN_BYTES = 10_000_000  # that a run may write
+RUN_BYTES = 10_000_000  # free disk space required for one run
 _SUGGESTIONS_MAX = 5
 _END_BYTES = 16_384
-_VERDICT = re.compile(rb'^ "verdict": "(\w+)"', re.MULTILINE)  # of the run: all others are deeper
+_VERDICT = re.compile(rb'^ "verdict": "(\w+)"', re.MULTILINE)  # top level only: the run's
 
 
 @dataclass(frozen=True, slots=True)
@@ -57,7 +57,7 @@ class RunEntry:
 
 
 def want_room(runs: Path) -> None:
-    """Raise OSError with the folder if it takes no run; called before any work is done."""
+    """Raise OSError naming ``runs`` unless a run can be stored there; called before any work."""
     try:
         runs.mkdir(parents=True, exist_ok=True)
         with TemporaryFile(dir=runs) as probe:
@@ -67,9 +67,9 @@ def want_room(runs: Path) -> None:
 
 
 def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
-    """Make the folder of a new run and point ``latest`` to it; never one that exists.
+    """Create the directory of a new run and point ``latest`` to it; never reuse a directory.
 
-    Runs that start in the same second get ``.2``, ``.3`` behind their names.
+    Runs that start in the same second get the suffixes ``.2``, ``.3`` and so on.
     """
     runs.mkdir(parents=True, exist_ok=True)
     started = datetime.fromtimestamp(started_unix_ns // formats.SECOND_NS, UTC)
@@ -91,53 +91,53 @@ def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
 
 
 def link_latest(folder: Path) -> None:
-    """Point ``latest`` beside ``folder`` to it; readers see the old run or the new one."""
+    """Atomically point the symlink ``latest``, next to ``folder``, to ``folder``."""
     link = folder.parent / LATEST
-    fresh = folder.parent / f".{LATEST}-{folder.name}-{os.getpid()}"
-    fresh.symlink_to(folder.name, target_is_directory=True)
+    temporary = folder.parent / f".{LATEST}-{folder.name}-{os.getpid()}"
+    temporary.symlink_to(folder.name, target_is_directory=True)
     try:
-        os.replace(fresh, link)
+        os.replace(temporary, link)
     except OSError as error:
-        fresh.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)
         raise ConfigError([f"{link} cannot become a link: {error.strerror}"]) from None
 
 
 def list_runs(runs: Path) -> list[RunEntry]:
-    """Return the runs below ``runs``, the newest first; other folders are not runs."""
+    """Return the runs in ``runs``, newest first; other directories are ignored."""
     from replication.report import results_db
 
     folders = _folders(runs)
     known = results_db.verdicts(runs / DATABASE) if folders else {}
-    found = []
+    entries = []
     for folder, match in folders:
         started = datetime.strptime(match[1], _TIME_FORMAT).strftime("%Y-%m-%d %H:%M:%S UTC")
         verdict = known.get(folder.name) or _verdict(folder)
-        found.append(RunEntry(started, match[2], int(match[3]), verdict, folder))
-    return found
+        entries.append(RunEntry(started, match[2], int(match[3]), verdict, folder))
+    return entries
 
 
 def _folders(runs: Path) -> list[tuple[Path, re.Match[str]]]:
     if not runs.is_dir():
         return []
-    found = [
+    entries = [
         (path, match)
         for path in runs.iterdir()
         if not path.is_symlink() and (match := _NAME.fullmatch(path.name)) and path.is_dir()
     ]
-    # Of the same second the higher number is the newer one.
-    return sorted(found, key=lambda each: (each[1][1], int(each[1][4] or 1)), reverse=True)
+    # Within one second, the run with the higher suffix is newer.
+    return sorted(entries, key=lambda entry: (entry[1][1], int(entry[1][4] or 1)), reverse=True)
 
 
 def _verdict(folder: Path) -> str:
-    """Return the verdict in a folder that the database does not know."""
+    """Read the verdict from a run directory that is not in the database."""
     try:
         with (folder / FINDINGS).open("rb") as stream:
             # Findings are up to megabytes, with the verdict near their end.
             stream.seek(max(0, stream.seek(0, os.SEEK_END) - _END_BYTES))
-            if found := _VERDICT.search(stream.read()):
-                return found[1].decode()
+            if match := _VERDICT.search(stream.read()):
+                return match[1].decode()
     except FileNotFoundError:
-        # An advice of an earlier release has a page, which came last, but no findings.
+        # ``decide`` of an earlier release wrote no findings, and wrote its report last.
         return str(Verdict.VALID) if (folder / PAGE).is_file() else UNFINISHED
     except OSError:
         return UNFINISHED
@@ -145,24 +145,24 @@ def _verdict(folder: Path) -> str:
 
 
 def _record(folder: Path) -> dict[str, Any]:
-    """Return the findings in a folder as they are stored, nothing if there are none."""
+    """Return the raw JSON of a directory's findings, or {} if there is none."""
     try:
-        found = json.loads((folder / FINDINGS).read_text(encoding="utf-8"))
+        record = json.loads((folder / FINDINGS).read_text(encoding="utf-8"))
     except (OSError, ValueError):
         return {}
-    return found if isinstance(found, dict) else {}
+    return record if isinstance(record, dict) else {}
 
 
 def find_run(runs: Path, name: str) -> Path:
-    """Return the folder that ``name`` means: a path, a folder's name or its unambiguous beginning,
-    "latest", or a scenario (its newest run).
+    """Return the run directory that ``name`` refers to.
 
-    Raises ConfigError with suggestions.
+    ``name`` is a path, a directory name or an unambiguous prefix of one, "latest", or a scenario
+    (meaning its newest run). Raises ConfigError with suggestions.
     """
     folders = _folders(runs)
     names = [path.name for path, _ in folders]
     if name == LATEST:
-        # By its own name: reports say where they are, and "latest" will be another run.
+        # Resolve the link: reports contain their own path, and "latest" will point elsewhere.
         folder = runs / (runs / LATEST).resolve().name
         if (runs / LATEST).is_symlink() and folder.is_dir():
             return folder
@@ -171,11 +171,11 @@ def find_run(runs: Path, name: str) -> Path:
         return runs / name
     if os.sep in name and Path(name).is_dir():
         return Path(name).resolve()
-    beginning = [each for each in names if name and each.startswith(name)]
-    if len(beginning) == 1:
-        return runs / beginning[0]
-    if beginning:
-        raise ConfigError([f"{name!r} is the beginning of several runs: {_listed(beginning)}"])
+    prefixed = [candidate for candidate in names if name and candidate.startswith(name)]
+    if len(prefixed) == 1:
+        return runs / prefixed[0]
+    if prefixed:
+        raise ConfigError([f"{name!r} is the beginning of several runs: {_listed(prefixed)}"])
     of_scenario = [path for path, match in folders if match[2] == name]
     if of_scenario:
         return of_scenario[0]
@@ -189,7 +189,7 @@ def _nothing_here(runs: Path, names: list[str], wanted: str = "") -> str:
         return f"there are no runs in {runs}"
     if not wanted:
         return f"there is {_listed(names)}"
-    close = [each for each in names if wanted in each]
+    close = [name for name in names if wanted in name]
     close += get_close_matches(wanted, names, _SUGGESTIONS_MAX, cutoff=0.4)
     return f"did you mean {_listed(list(dict.fromkeys(close)) or names)}?"
 
@@ -200,13 +200,13 @@ def _listed(names: Sequence[str]) -> str:
 
 
 def write_reports(folder: Path, run: RunFindings) -> Path:
-    """Write every report of ``run`` into ``folder`` and its rows into ``results.db`` beside it.
+    """Write every report of ``run`` into ``folder``, and its rows into ``results.db`` next to it.
 
-    Returns the page. May be called again: each file is replaced as a whole, the rows too. The
-    findings come first, so that a report that cannot be written never costs them. A database that
-    takes no row is told of in the log.
+    Returns the path of the HTML report. Idempotent: files and rows are replaced atomically. The
+    findings are written first, so they survive a failure to write a report. A failed database
+    import is only logged.
     """
-    # Loaded here: listing and finding runs must not wait for templates and a database toolkit.
+    # Lazy import: listing and finding runs must not wait for templates and a database toolkit.
     from replication.report import junit, page, results_db
     from replication.report.summary import summarize
 
@@ -217,18 +217,18 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     _write(folder / "junit.xml", junit.junit_xml(summary))
     try:
         results_db.import_run(folder.parent / DATABASE, folder.name, run)
-    except (ConfigError, sqlite3.Error) as error:  # the answer is worth more than its row
+    except (ConfigError, sqlite3.Error) as error:  # a failed import must not fail the run
         log.warning("%s lacks this run: %s", folder.parent / DATABASE, error)
     return written
 
 
 def write_trace(folder: Path, trace: Trace) -> None:
-    """Keep the steps with which the page of a run is to begin."""
+    """Store the trace with which the run's HTML report begins."""
     _write(folder / TRACE, msgspec.json.format(msgspec.json.encode(trace), indent=1).decode())
 
 
 def read_trace(folder: Path) -> Trace | None:
-    """Return what ``write_trace`` left, None if there is nothing that can be read."""
+    """Return the trace stored by ``write_trace``, or None if it is missing or unreadable."""
     try:
         return msgspec.json.decode((folder / TRACE).read_bytes(), type=Trace)
     except (OSError, msgspec.MsgspecError):
@@ -238,7 +238,7 @@ def read_trace(folder: Path) -> Trace | None:
 def write_comparison(runs: Path, found: Sequence[RunFindings]) -> Path:
     """Write the page that puts several runs side by side, and point ``latest`` to it.
 
-    Its findings name the folders of those runs: ``read_all`` finds them again.
+    Its findings.json lists the directories of those runs, for ``read_all``.
     """
     from replication.report.variants import comparison, split_controls
 
@@ -264,12 +264,12 @@ def read_all(folder: Path) -> list[RunFindings]:
 
 
 def _compared(folder: Path) -> list[str]:
-    """Return the names of the runs that a folder compares, none if it is a run itself."""
-    return [str(each) for each in _record(folder).get(RUNS, ())]
+    """Return the names of the runs that a directory compares; empty for a single run."""
+    return [str(name) for name in _record(folder).get(RUNS, ())]
 
 
 def find_one(runs: Path, name: str) -> Path:
-    """Return the folder of a single run, as ``find_run`` does; several are named in the error."""
+    """Like ``find_run``, but raise ConfigError listing the runs if ``name`` is a comparison."""
     folder = find_run(runs, name)
     several = _compared(folder)
     if several:
@@ -278,16 +278,16 @@ def find_one(runs: Path, name: str) -> Path:
 
 
 def _write(path: Path, text: str) -> None:
-    """Replace ``path`` at once, so that a reader or a crash never sees half of it."""
-    fresh = path.with_name(f".{path.name}.{os.getpid()}")
+    """Replace ``path`` atomically, so that neither a reader nor a crash sees a partial file."""
+    temporary = path.with_name(f".{path.name}.{os.getpid()}")
     try:
-        # A lone surrogate of somebody's key has no UTF-8; "\\ud800" is the same in JSON.
-        fresh.write_text(text, encoding="utf-8", errors="backslashreplace")
-        os.replace(fresh, path)
-    except OSError as error:  # of a full disk, Python says no place
+        # A key may hold a lone surrogate, which UTF-8 cannot encode; JSON reads "\\ud800" as one.
+        temporary.write_text(text, encoding="utf-8", errors="backslashreplace")
+        os.replace(temporary, path)
+    except OSError as error:  # Python's error for a full disk has no path
         raise OSError(error.errno, error.strerror, str(path)) from None
     finally:
-        fresh.unlink(missing_ok=True)
+        temporary.unlink(missing_ok=True)
 
 
 def read_findings(folder: Path) -> RunFindings:

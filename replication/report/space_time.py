@@ -1,8 +1,8 @@
-"""One conflicting key in space and time: its writes and reads, the nodes, and who knew what.
+"""Space-time diagram of one conflicting key: its writes and reads, and each node's versions.
 
-Not to scale: whatever happens gets the same room, in its order. Operations take a millisecond and
-minutes may pass between them; what a reader has to see is what came before what. The table tells
-the same in words, for renderers that cannot draw.
+The time axis is not to scale: events are evenly spaced in time order. Operations take a millisecond
+and may be minutes apart, and the reader needs their order. The table gives the same information as
+text, for renderers that cannot draw.
 """
 
 from collections.abc import Iterable, Sequence
@@ -27,11 +27,13 @@ VERSIONS_MAX = 6  # in one label
 
 
 def letters(picture: SpaceTime) -> dict[str, str]:
-    """Return write id -> a short name, in the order in which the picture meets them."""
-    met = dict.fromkeys(write_id for each in _in_order(picture) for write_id in each.versions)
-    turns = (divmod(number, len(ascii_uppercase)) for number in range(len(met)))
+    """Return write id -> a short name, assigned in order of first appearance."""
+    write_ids = dict.fromkeys(
+        write_id for event in _in_order(picture) for write_id in event.versions
+    )
+    turns = (divmod(number, len(ascii_uppercase)) for number in range(len(write_ids)))
     names = [ascii_uppercase[letter] + str(turn or "") for turn, letter in turns]
-    return dict(zip(met, names, strict=True))
+    return dict(zip(write_ids, names, strict=True))
 
 
 def _in_order(picture: SpaceTime) -> list[OperationMark | NodeMark]:
@@ -43,18 +45,21 @@ def _at(each: OperationMark | NodeMark) -> int:
 
 
 def story(picture: SpaceTime, origin_ns: int) -> Table:
-    """Return what happened to the key, step by step."""
+    """Return the timeline of the key as a table."""
     short = letters(picture)
-    new = {each: f"{letter} = {picture.names.get(each, each)}" for each, letter in short.items()}
+    new = {
+        write_id: f"{letter} = {picture.names.get(write_id, write_id)}"
+        for write_id, letter in short.items()
+    }
     rows = [
         [
-            formats.moment(_at(each), origin_ns),
-            each.client if isinstance(each, OperationMark) else each.node,
-            each.words,
-            _label(each, short),
-            "; ".join(new.pop(write_id) for write_id in each.versions if write_id in new),
+            formats.moment(_at(event), origin_ns),
+            event.client if isinstance(event, OperationMark) else event.node,
+            event.words,
+            _label(event, short),
+            "; ".join(new.pop(write_id) for write_id in event.versions if write_id in new),
         ]
-        for each in _in_order(picture)
+        for event in _in_order(picture)
     ]
     left_out = f" {picture.left_out} not shown." if picture.left_out else ""
     return Table(
@@ -66,7 +71,7 @@ def story(picture: SpaceTime, origin_ns: int) -> Table:
 
 
 def _label(each: OperationMark | NodeMark, short: dict[str, str]) -> str:
-    """Return "B, C → D" for a write that had read B and C, "{B C}" for what was seen or held."""
+    """Return "B, C → D" for a write that had read B and C, "{B C}" for versions read or stored."""
     names = [short[write_id] for write_id in each.versions if write_id in short]
     shown = " ".join(names[:VERSIONS_MAX]) + (" …" if len(names) > VERSIONS_MAX else "")
     if isinstance(each, OperationMark) and each.kind != "get":
@@ -103,7 +108,7 @@ class _Space:
 
     def __init__(self, side: SideFindings, picture: SpaceTime) -> None:
         self.side, self.picture, self.short = side, picture, letters(picture)
-        moments = {each.at_ns for each in picture.nodes}
+        moments = {mark.at_ns for mark in picture.nodes}
         for operation in picture.operations:
             moments |= {operation.start_ns, min(operation.end_ns, picture.end_ns)}
         self.ranks = {at_ns: rank for rank, at_ns in enumerate(sorted(moments), 1)}
@@ -111,10 +116,10 @@ class _Space:
         clients, _ = lanes.clients(picture.operations, len(picture.operations))
         self.clients = lanes.centres(clients, TOP, CLIENT_PITCH)
         names = side.nodes
-        if len(names) > figure.NODES_SHOWN:  # only those that have a part in it
-            parts = {each.node for each in picture.nodes}
-            parts.update(*([each.node or "", *each.replicas] for each in picture.operations))
-            names = [each for each in names if each in parts]
+        if len(names) > figure.NODES_SHOWN:  # show only the nodes involved
+            involved = {mark.node for mark in picture.nodes}
+            involved.update(*([op.node or "", *op.replicas] for op in picture.operations))
+            names = [name for name in names if name in involved]
         nodes_top = TOP + len(clients) * CLIENT_PITCH + GAP
         self.nodes = lanes.centres(names, nodes_top, NODE_PITCH)
         self.lanes_bottom = nodes_top + len(names) * NODE_PITCH
@@ -130,8 +135,8 @@ class _Space:
             yield svg.text(name, LEFT - 10, y + 4, "tick end")
             yield svg.line(LEFT, y, WIDTH - RIGHT, y, "lane")
         yield from self._moments()
-        for each in self.picture.operations:
-            yield from self._operation(each)
+        for operation in self.picture.operations:
+            yield from self._operation(operation)
         for mark in self.picture.nodes:
             if mark.node in self.nodes:
                 x, y = self.at(mark.at_ns), self.nodes[mark.node]
@@ -139,7 +144,7 @@ class _Space:
         yield from self._labels()
 
     def _faults(self) -> Iterable[str]:
-        """Yield a band over the moments that lie within a fault."""
+        """Yield a band over the events that occur during each fault."""
         for fault in self.side.faults:
             if fault.injected_ns is None:
                 continue
@@ -148,24 +153,24 @@ class _Space:
                       if fault.injected_ns <= at_ns <= end_ns]  # fmt: skip
             if inside:
                 start, end = self.x.at(inside[0] - 0.5), self.x.at(inside[-1] + 0.5)
-                words = f"fault {fault.number}: {fault.words}"
+                tooltip = f"fault {fault.number}: {fault.words}"
                 height = self.lanes_bottom - TOP
-                yield svg.rect(start, TOP, end - start, height, "fault-band", words)
-                label = formats.shortened(words, 60)
+                yield svg.rect(start, TOP, end - start, height, "fault-band", tooltip)
+                label = formats.shortened(tooltip, 60)
                 fits = start + svg.text_width(label) < WIDTH - RIGHT
                 at, anchor = (start, "fault-text") if fits else (end, "fault-text end")
                 yield svg.text(label, at, TOP - 2, anchor)
 
     def _moments(self) -> Iterable[str]:
-        """Yield the time of every so manieth moment below."""
+        """Yield the time labels below the lanes, skipping those that would overlap."""
         free = 0.0
         for at_ns, rank in self.ranks.items():
             x = self.x.at(rank)
             if x >= free and x + 26 < WIDTH:
-                words = formats.moment(at_ns, self.side.load_start_ns)
+                label = formats.moment(at_ns, self.side.load_start_ns)
                 yield svg.line(x, TOP, x, self.lanes_bottom + 4, "grid")
-                yield svg.text(words, x, self.lanes_bottom + 17, "tick middle")
-                free = x + svg.text_width(words) + 26
+                yield svg.text(label, x, self.lanes_bottom + 17, "tick middle")
+                free = x + svg.text_width(label) + 26
 
     def _operation(self, each: OperationMark) -> Iterable[str]:
         y = self.clients[each.client]
@@ -180,31 +185,31 @@ class _Space:
         yield lanes.operation_bar(each, start, end, y, self.side.load_start_ns)
 
     def _labels(self) -> Iterable[str]:
-        """Yield the versions beside each operation, and beside a mark where there is room."""
+        """Yield the version labels of the operations and node marks, where they fit."""
         for name, y in self.clients.items():
-            mine = [each for each in self.picture.operations if each.client == name]
-            yield from self._beside(mine, y + 4)
+            operations = [op for op in self.picture.operations if op.client == name]
+            yield from self._beside(operations, y + 4)
         for name, y in self.nodes.items():
-            seen = [each for each in self.picture.nodes if each.node == name]
-            yield from self._beside(seen, y - 6)
+            marks = [mark for mark in self.picture.nodes if mark.node == name]
+            yield from self._beside(marks, y - 6)
 
     def _beside(self, lane: Sequence[OperationMark | NodeMark], y: float) -> Iterable[str]:
-        """Yield the labels of one lane: behind its mark if there is room, else in front of it."""
+        """Yield the labels of one lane: to the right of each mark if they fit, else to the left."""
         taken = float(LEFT)
-        found = sorted(lane, key=_at)
-        for number, each in enumerate(found):
-            words = _label(each, self.short)
-            until_ns = each.end_ns if isinstance(each, OperationMark) else each.at_ns
-            start, end = self.at(_at(each)), self.at(until_ns)
-            width = svg.text_width(words, LABEL_SIZE)
-            last = number + 1 == len(found)
-            following = WIDTH if last else self.at(_at(found[number + 1]))
-            if words == "{}":
+        events = sorted(lane, key=_at)
+        for number, event in enumerate(events):
+            label = _label(event, self.short)
+            until_ns = event.end_ns if isinstance(event, OperationMark) else event.at_ns
+            start, end = self.at(_at(event)), self.at(until_ns)
+            width = svg.text_width(label, LABEL_SIZE)
+            last = number + 1 == len(events)
+            following = WIDTH if last else self.at(_at(events[number + 1]))
+            if label == "{}":
                 taken = end
             elif end + width + 10 <= following:
-                yield svg.text(words, end + 6, y, "mark-text")
+                yield svg.text(label, end + 6, y, "mark-text")
                 taken = end + width + 6
             else:
                 if start - width - 10 >= taken:
-                    yield svg.text(words, start - 6, y, "mark-text end")
+                    yield svg.text(label, start - 6, y, "mark-text end")
                 taken = end

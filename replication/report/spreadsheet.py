@@ -1,4 +1,4 @@
-"""Measures as CSV, for spreadsheets and other programs: a row for each side of each run."""
+"""Metrics as CSV, for spreadsheets and other programs: a row for each side of each run."""
 
 import csv
 import io
@@ -14,11 +14,11 @@ def as_csv(found: Sequence[RunFindings]) -> str:
     rows = [{"scenario": run.name, **row(side)} for run in found for side in run.sides.values()]
     text = io.StringIO()
     table = csv.writer(text, lineterminator="\n")
-    table.writerows([*rows[:1], *([_plain(value) for value in each.values()] for each in rows)])
+    table.writerows([*rows[:1], *([_plain(value) for value in record.values()] for record in rows)])
     return text.getvalue()
 
 
 def _plain(value: object) -> object:
-    """Return a value that no spreadsheet takes for a formula: names are chosen by strangers."""
+    """Escape a value that a spreadsheet would evaluate as a formula; names are untrusted input."""
     formula = isinstance(value, str) and value.startswith(_FORMULA)
     return f"'{value}" if formula else value

@@ -1,4 +1,4 @@
-"""The one place where findings become words and numbers; every renderer shows what it returns."""
+"""Conversion of findings to text and formatted numbers; every renderer shows the result."""
 
 from collections.abc import Iterable, Mapping
 from dataclasses import replace
@@ -29,7 +29,7 @@ _OPERATIONS_SHOWN_MAX = 8
 
 
 def summarize(run: RunFindings) -> Summary:
-    """Return what all renderers say of ``run``."""
+    """Return the summary of ``run`` that all renderers display."""
     run = _with_comparable_latencies(formats.readable(run))
     differing, common = _settings(run)
     whole = {name: [side] for name, side in run.sides.items() if not side.problems}
@@ -51,7 +51,7 @@ def summarize(run: RunFindings) -> Summary:
 
 
 def _with_comparable_latencies(run: RunFindings) -> RunFindings:
-    """Leave those on simulated disks out of the picture if others are on real ones."""
+    """Drop the latency points of sides on simulated disks if other sides use real disks."""
     if not have_other_disks(run.sides.values()):
         return run
     sides = {
@@ -72,21 +72,21 @@ _LADDER_ABOUT = (
 
 
 def _verdicts(run: RunFindings) -> list[Section]:
-    """Return the verdicts side by side, and where there are rungs the highest that held."""
-    findings = [each for side in run.sides.values() for each in side.findings.items()]
+    """Return the verdicts side by side, and the strongest consistency model that held, if any."""
+    findings = [item for side in run.sides.values() for item in side.findings.items()]
     titles = {check: finding.title for check, finding in findings}
     rows = [
         Row(title, {name: _verdict_cell(side, check) for name, side in run.sides.items()})
         for check, title in titles.items()
     ]
-    found = [Section("Verdicts", rows, _VERDICTS_ABOUT)]
+    sections = [Section("Verdicts", rows, _VERDICTS_ABOUT)]
     ladders = {name: side.ladder for name, side in run.sides.items() if side.ladder.rungs}
     if ladders:
-        held = {name: Cell(each.strongest or "none") for name, each in ladders.items()}
-        broke = {name: Cell(each.broke or "none") for name, each in ladders.items()}
-        rungs = [Row("Strongest that held", held), Row("First that broke", broke)]
-        found.append(Section("Consistency ladder", rungs, _LADDER_ABOUT))
-    return found
+        strongest = {name: Cell(ladder.strongest or "none") for name, ladder in ladders.items()}
+        violated = {name: Cell(ladder.broke or "none") for name, ladder in ladders.items()}
+        rungs = [Row("Strongest that held", strongest), Row("First that broke", violated)]
+        sections.append(Section("Consistency ladder", rungs, _LADDER_ABOUT))
+    return sections
 
 
 def _verdict_cell(side: SideFindings, check: str) -> Cell:
@@ -103,8 +103,8 @@ def _verdict_cell(side: SideFindings, check: str) -> Cell:
 
 
 def _judgements(run: RunFindings) -> list[Judgement]:
-    """Return every check of every side in full, broken promises first."""
-    found = [
+    """Return the full result of every check of every side, violated guarantees first."""
+    results = [
         Judgement(
             side=name,
             finding=finding,
@@ -117,11 +117,11 @@ def _judgements(run: RunFindings) -> list[Judgement]:
         for name, side in run.sides.items()
         for finding in side.findings.values()
     ]
-    return sorted(found, key=_urgency)
+    return sorted(results, key=_urgency)
 
 
 def _urgency(judgement: Judgement) -> int:
-    """Return 0 for a broken promise, then what could not be shown, then what was not promised."""
+    """Return a sort key: violated guarantees, unknown ones, other properties, then passes."""
     if judgement.finding.verdict is Verdict.VALID:
         return 3
     if not judgement.finding.promised:
@@ -141,7 +141,7 @@ def _witness(anchor: str, side: SideFindings, witness: Witness) -> WitnessText:
         rest = ", …" if len(witness.operations) > _OPERATIONS_SHOWN_MAX else ""
         places.append(f"operations {listed}{rest}")
     return WitnessText(
-        anchor="".join(each if each.isalnum() or each == "-" else "-" for each in anchor),
+        anchor="".join(char if char.isalnum() or char == "-" else "-" for char in anchor),
         words=witness.words,
         place="; ".join(places),
         at_s=at_s,
@@ -165,10 +165,10 @@ def _coverage(coverage: Coverage) -> Iterable[str]:
         yield coverage.smallest
 
 
-LAG_SHARE_MAX = 0.1  # of a latency: below it the driver's lag changes no conclusion
+LAG_SHARE_MAX = 0.1  # fraction of a latency below which the driver's lag changes no conclusion
 UNSENT_SHARE_MAX = 0.01
-# Of the time that a client has for each operation. In 24 of 24 runs on a busy machine, a median
-# latency above all of it told that the run failed.
+# Fraction of the time that a client has per operation. In 24 of 24 runs on a busy machine, a
+# median latency above 100 % of that time predicted that the run failed.
 CLIENT_SHARE_MAX = 0.8
 SEED_WORDS = (
     "The seed fixes the operations, their intended times and the faults; it does not fix how the "
@@ -188,26 +188,26 @@ ONE_RUN_WORDS = (
 
 
 def _trust_marks(run: RunFindings) -> list[TrustMark]:
-    """Return the marks, serious ones first."""
-    found = [
+    """Return the caveats of a run, serious ones first."""
+    marks = [
         mark for name, side in run.sides.items() for mark in _side_marks(name, side, run.answer)
     ]
     simulated = [side.simulated for side in run.sides.values()]
     if any(simulated):
-        found.append(TrustMark(None, SIMULATED_SEED_WORDS, serious=False))
+        marks.append(TrustMark(None, SIMULATED_SEED_WORDS, serious=False))
     if not all(simulated):
-        found.append(TrustMark(None, SEED_WORDS, serious=False))
+        marks.append(TrustMark(None, SEED_WORDS, serious=False))
         loaded = [side for side in run.sides.values() if any(side.operations.values())]
         known = [side.simulated or side.machine.driver_waited_share is not None for side in loaded]
         if not all(known):
-            found.append(TrustMark(None, NOT_WATCHED_WORDS, serious=False))
+            marks.append(TrustMark(None, NOT_WATCHED_WORDS, serious=False))
     if len(run.sides) > 1:
-        found.append(TrustMark(None, ONE_RUN_WORDS, serious=False))
-    return sorted(found, key=lambda mark: not mark.serious)
+        marks.append(TrustMark(None, ONE_RUN_WORDS, serious=False))
+    return sorted(marks, key=lambda mark: not mark.serious)
 
 
 def _busy_words(machine: MachineReport) -> str:
-    """Return who waited for a core, and what else used them."""
+    """Describe which processes waited for a CPU core, and the CPU use of other programs."""
     shares = {
         "The nodes were": machine.nodes_waited_share,
         "The load driver was": machine.driver_waited_share,
@@ -238,92 +238,92 @@ def _side_marks(name: str, side: SideFindings, answer: str) -> Iterable[TrustMar
         yield TrustMark(name, _busy_words(side.machine), True)
     if side.interrupted:
         yield TrustMark(name, "Interrupted: judged on what was recorded until then.", True)
-    for problem in (each for each in side.problems if each not in answer):
+    for problem in (problem for problem in side.problems if problem not in answer):
         yield TrustMark(name, f"Problem: {problem}", True)
     yield from _driver_marks(name, side)
     yield from _fault_marks(name, side)
     if side.polled_every_ns:
-        often = formats.duration_ns(side.polled_every_ns)
-        words = (
-            f"Seen from outside: nodes were asked every {often} who leads, and elections are "
+        interval = formats.duration_ns(side.polled_every_ns)
+        message = (
+            f"Seen from outside: nodes were asked every {interval} who leads, and elections are "
             "known no more exactly. What nodes noticed, and sent to each other, is not seen."
         )
-        yield TrustMark(name, words, False)
+        yield TrustMark(name, message, False)
     for finding in side.findings.values():
         for note in finding.coverage.notes:
             yield TrustMark(name, f"{finding.title}: {note}", False)
     warmup_ns = side.measure_start_ns - side.load_start_ns
     if warmup_ns > 0:
-        words = (
+        message = (
             f"The first {formats.setting_duration(warmup_ns)} are warm-up: checked, not measured."
         )
-        yield TrustMark(name, words, False)
+        yield TrustMark(name, message, False)
     if side.thinned:
         yield TrustMark(name, f"Latency plot: {side.thinned}", False)
 
 
 def _driver_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
-    """Say how far the load driver fell behind, and whether that is felt in the latencies."""
+    """Yield caveats on how far the load driver fell behind, and its effect on the latencies."""
     driver = side.driver
     if side.generator_bound:
         busy = driver.cpu_share > CPU_SHARE_MAX
-        felt = busy or side.lag_share is None or side.lag_share > LAG_SHARE_MAX
+        significant = busy or side.lag_share is None or side.lag_share > LAG_SHARE_MAX
         share = formats.share(side.lag_share)
         verdict = (
             f"latencies are partly its own (up to {share} of them)"
-            if felt
+            if significant
             else f"at most {share} of the median or of the p99 of the latencies is its own"
         )
-        words = (
+        message = (
             f"Generator-bound: the load driver began 1 of 100 operations over "
             f"{formats.duration_ns(driver.send_lag_ns_p99)} late (limit "
             f"{formats.setting_duration(SEND_LAG_NS_P99_MAX)}; half of them within "
             f"{formats.duration_ns(driver.send_lag_ns_p50)}) and used "
             f"{formats.share(driver.cpu_share)} of a core (limit {CPU_SHARE_MAX:.0%}): {verdict}."
         )
-        yield TrustMark(name, words, felt)
+        yield TrustMark(name, message, significant)
     yield from _client_marks(name, side)
     unsent = driver.planned - driver.sent
     if unsent > 0:
-        words = (
+        message = (
             f"{formats.count(unsent)} of {formats.plural(driver.planned, 'planned operation')} "
             "were never begun: their clients were still waiting when the load ended."
         )
-        yield TrustMark(name, words, unsent > UNSENT_SHARE_MAX * driver.planned)
+        yield TrustMark(name, message, unsent > UNSENT_SHARE_MAX * driver.planned)
 
 
 def _client_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
-    """Say when the clients were too few for what the cluster took to answer."""
+    """Yield a caveat if there were too few clients to sustain the rate at this latency."""
     driver, load_ns = side.driver, side.load_end_ns - side.load_start_ns
-    took_ns = 1_000_000 * max(side.reads.p50_ms or 0, side.writes.p50_ms or 0)
+    latency_ns = 1_000_000 * max(side.reads.p50_ms or 0, side.writes.p50_ms or 0)
     if not driver.clients or not driver.planned or load_ns <= 0:
         return
-    each_ns = driver.clients * load_ns / driver.planned
+    budget_ns = driver.clients * load_ns / driver.planned
     per_s = driver.planned * formats.SECOND_NS / load_ns
-    if took_ns > CLIENT_SHARE_MAX * each_ns:
-        needed = ceil(driver.clients * took_ns / (CLIENT_SHARE_MAX * each_ns))
-        nearly = "nearly as long, " if took_ns < each_ns else ""
-        words = (
+    if latency_ns > CLIENT_SHARE_MAX * budget_ns:
+        needed = ceil(driver.clients * latency_ns / (CLIENT_SHARE_MAX * budget_ns))
+        nearly = "nearly as long, " if latency_ns < budget_ns else ""
+        message = (
             f"{formats.plural(driver.clients, 'client')} carry {formats.rate(per_s)} only while an "
-            f"answer takes less than {formats.duration_ns(each_ns)}; here it took "
-            f"{nearly}{formats.duration_ns(took_ns)}. What was not served may be the clients' "
+            f"answer takes less than {formats.duration_ns(budget_ns)}; here it took "
+            f"{nearly}{formats.duration_ns(latency_ns)}. What was not served may be the clients' "
             f"doing: set workload.clients to at least {needed}."
         )
-        yield TrustMark(name, words, True)
+        yield TrustMark(name, message, True)
 
 
 def _fault_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
     for fault in side.faults:
-        words = f"Fault {fault.number} ({fault.words})"
+        label = f"Fault {fault.number} ({fault.words})"
         if fault.problem:
-            yield TrustMark(name, f"{words}: {fault.problem}", True)
+            yield TrustMark(name, f"{label}: {fault.problem}", True)
         elif fault.injected_ns is None:
-            yield TrustMark(name, f"{words} was not injected.", True)
+            yield TrustMark(name, f"{label} was not injected.", True)
         elif not fault.effective:
-            yield TrustMark(name, f"{words} left no evidence that it took effect.", True)
+            yield TrustMark(name, f"{label} left no evidence that it took effect.", True)
         else:
             shown = "; ".join(fault.evidence) or "evidence recorded"
-            yield TrustMark(name, f"{words} took effect: {shown}.", False)
+            yield TrustMark(name, f"{label} took effect: {shown}.", False)
 
 
 def _settings(run: RunFindings) -> tuple[Table, list[tuple[str, str]]]:
@@ -331,7 +331,7 @@ def _settings(run: RunFindings) -> tuple[Table, list[tuple[str, str]]]:
     sides = [dict(_flat(side.settings)) for side in run.sides.values()]
     differing, common = [], []
     for name in dict.fromkeys(name for values in sides for name in values):
-        values = [each.get(name, formats.DASH) for each in sides]
+        values = [settings.get(name, formats.DASH) for settings in sides]
         if len(sides) > 1 and len({*values}) == 1:
             common.append((formats.readable(name), values[0]))
         else:
@@ -353,5 +353,5 @@ def _flat(settings: Mapping[str, Any], prefix: str = "") -> Iterable[tuple[str, 
         elif value is None:
             yield prefix + name, formats.DASH
         else:
-            words = ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
-            yield prefix + name, formats.readable(words, "value")
+            text = ", ".join(map(str, value)) if isinstance(value, list | tuple) else str(value)
+            yield prefix + name, formats.readable(text, "value")

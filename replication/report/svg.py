@@ -1,7 +1,7 @@
-"""Drawing with SVG: elements, scales and ticks. Knows nothing of what is drawn.
+"""Generic SVG primitives: elements, scales and ticks.
 
-The drawings stand inside an HTML page, so they carry no namespace, and colours come from the page's
-style sheet by class, so one drawing serves light, dark and paper.
+Drawings are embedded in an HTML page, so they have no namespace. Colours come from the page's style
+sheet by class, so one drawing serves the light, dark and print themes.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -11,7 +11,7 @@ from math import ceil, floor, log10
 
 from markupsafe import Markup
 
-CHARACTER_WIDTH_EM = 0.58  # on average, of the system's sans serif: for "does it fit?"
+CHARACTER_WIDTH_EM = 0.58  # average for the system's sans-serif font, to estimate text widths
 
 
 def number(value: float) -> str:
@@ -37,7 +37,7 @@ def element(tag: str, content: str = "", **attributes: str | float) -> str:
 def drawing(
     parts: Iterable[str], width: float, height: float, label: str, **attributes: str
 ) -> Markup:
-    """Return a whole drawing; ``label`` says what it shows to those who can't see it."""
+    """Return a complete drawing; ``label`` is its description for screen readers."""
     box = f"0 0 {number(width)} {number(height)}"
     attributes = {"class_": "figure", **attributes}
     content = "".join(parts)
@@ -54,7 +54,7 @@ def text(words: str, x: float, y: float, class_: str) -> str:
 
 
 def tooltip(words: str) -> str:
-    """Return the title of an element: browsers show it on hover, readers of the page read it."""
+    """Return an element's title, which browsers show on hover and screen readers announce."""
     return f"<title>{escape(words)}</title>" if words else ""
 
 
@@ -71,7 +71,7 @@ def line(x1: float, y1: float, x2: float, y2: float, class_: str) -> str:
 
 
 def move(x: float, y: float) -> str:
-    """Return the beginning of a path: where it starts."""
+    """Return the "move to" command that starts a path."""
     return f"M{number(x)} {number(y)}"
 
 
@@ -82,7 +82,7 @@ def circle(x: float, y: float, radius: float, class_: str) -> str:
 def levels(
     y: "Linear", ticks: Iterable[float], left: float, right: float, words: Callable[[float], str]
 ) -> Iterable[str]:
-    """Yield a line across for each tick of an axis, with its words on the left."""
+    """Yield a horizontal grid line for each tick of an axis, with its label on the left."""
     for tick in ticks:
         at = y.at(tick)
         yield line(left, at, right, at, "grid" if tick else "base")
@@ -99,7 +99,7 @@ def group(parts: Sequence[str], class_: str = "", **attributes: str | float) -> 
 
 
 def text_width(words: str, font_size: float = 11) -> float:
-    """Return about how wide a line of text is: fonts differ between readers."""
+    """Estimate the width of a line of text; the exact width depends on the reader's fonts."""
     return len(words) * font_size * CHARACTER_WIDTH_EM
 
 

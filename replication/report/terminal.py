@@ -1,10 +1,10 @@
-"""The report in a terminal: the answer, the few rows that matter, and where to read on.
+"""The terminal report: the answer, the headline metrics, and the path of the HTML report.
 
-``--full`` prints every measure and the reasons of every verdict instead: the beginning of the
-Markdown report, typeset.
+``--full`` prints every metric and the reasons for every verdict instead, by rendering the first
+part of the Markdown report.
 
-Words and symbols carry every verdict; colour only repeats them (NO_COLOR and pipes lose nothing).
-No text of a run is ever read as markup.
+Every verdict is given as text and symbol, so NO_COLOR and pipes lose no information. Text from a
+run is never interpreted as markup.
 """
 
 from collections.abc import Iterable
@@ -22,7 +22,7 @@ from replication.report.page import markdown
 FULL_WIDTH_MAX = 110  # longer lines are hard to follow across
 SHORT_WIDTH_MAX = 80
 CONFIGURATION_WIDTH_MIN = 16
-CAUTIONS_MAX = 2  # above the table; the page has them all
+CAUTIONS_MAX = 2  # above the table; the HTML report has them all
 _ASCII = str.maketrans(
     {
         "✔": "+",
@@ -39,13 +39,13 @@ _ASCII = str.maketrans(
 
 
 def print_answer(console: Console, summary: Summary, page: str | None = None) -> None:
-    """Print what a reader came for; ``page`` is the path of the HTML report when there is one."""
+    """Print the short summary; ``page`` is the path of the HTML report when there is one."""
     width = min(console.width, SHORT_WIDTH_MAX)
     _print(console, _short(summary, width), width, summary, page)
 
 
 def print_summary(console: Console, summary: Summary, page: str | None = None) -> None:
-    """Print every measure and verdict."""
+    """Print every metric and verdict."""
     width = min(console.width, FULL_WIDTH_MAX)
     text = Markdown(markdown(summary, whole=False), hyperlinks=False)
     _print(console, [text, Text("")], width, summary, page)
@@ -58,12 +58,12 @@ def _print(
     summary: Summary,
     page: str | None,
 ) -> None:
-    """Print the parts, whether the run was as expected, the page, and the command to repeat it."""
+    """Print ``parts``, the expectation results, the report path and the command to reproduce."""
     with console.capture() as capture:
         console.print(Group(*parts), width=width)
         if summary.as_expected:
             console.print(Text(summary.as_expected), width=width)
-        # For copying: a command that is cut or wrapped is a command that fails.
+        # Users copy these lines, and a truncated or wrapped command would fail.
         for line in ([f"Page:  {page}"] if page else []) + [f"Again: {summary.run.again}"]:
             console.print(Text(line), soft_wrap=True)
     text = "".join(line.rstrip(" ") + "\n" for line in capture.get().splitlines())
@@ -76,20 +76,20 @@ def _print(
 
 def _short(summary: Summary, width: int) -> Iterable[RenderableType]:
     yield Text(summary.run.answer or summary.verdict_words, style="bold")
-    for each in [mark for mark in summary.trust if mark.serious][:CAUTIONS_MAX]:
-        yield Text.assemble(("!", "bold yellow"), f"  {each}")
+    for caveat in [mark for mark in summary.trust if mark.serious][:CAUTIONS_MAX]:
+        yield Text.assemble(("!", "bold yellow"), f"  {caveat}")
     yield Text("")
     if summary.short:
         table = Table(box=None, pad_edge=False, padding=(0, 2, 0, 0))
         table.add_column("")
         titles = [head.title for head in summary.heads]
-        room = width - max(len(row.label) for row in summary.short)
-        column_width = max(room // len(titles) - 2, CONFIGURATION_WIDTH_MIN)
+        available = width - max(len(row.label) for row in summary.short)
+        column_width = max(available // len(titles) - 2, CONFIGURATION_WIDTH_MIN)
         for head in terminal_heads(titles, summary.configurations, column_width):
             table.add_column(head, justify="right")
         for row in summary.short:
             table.add_row(row.label, *map(row.text, summary.run.sides))
         yield table
         yield Text("")
-    for words in summary.remarks:
-        yield Text(words)
+    for remark in summary.remarks:
+        yield Text(remark)

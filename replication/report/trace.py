@@ -1,7 +1,7 @@
-"""The few steps that broke a promise: a column for each replica and client, a row for each step.
+"""Diagram of the trace of a violation: a column per replica and client, a row per step.
 
-A replica's line has the colour of the version that it holds. One drawing is for wide windows, one
-for telephones, where the steps below say what the arrows carry.
+A replica's line has the colour of the version that it stores. The diagram comes in several widths.
+The narrowest, for phones, omits the message labels and relies on the list of steps below it.
 """
 
 import re
@@ -19,7 +19,7 @@ from replication.report import formats, svg
 
 TOP = 82
 ROW, LOW_ROW = 42, 34
-ROWS = 10  # with more they are low, to fit a screen
+ROWS = 10  # longer traces use LOW_ROW, to fit on a screen
 FONT = 12.5
 _VERSION = re.compile("⟦([^⟧]*)⟧")
 Point = tuple[float, float]
@@ -28,7 +28,7 @@ Box = tuple[float, float, float, float]  # left, top, right, bottom
 
 @dataclass(frozen=True, slots=True)
 class Size:
-    """How wide a drawing is made."""
+    """Horizontal layout of the diagram for one screen width."""
 
     class_: str
     gutter: float
@@ -44,12 +44,12 @@ SIZES = (
 
 
 def letters(trace: Trace) -> dict[str, str]:
-    """Return write id -> the letter that stands for it."""
+    """Return write id -> the letter that represents it."""
     return dict(zip(trace.versions, ascii_uppercase, strict=False))
 
 
 def marked(trace: Trace, text: str) -> Markup:
-    """Return text with a coloured letter for each version that the trace tells apart."""
+    """Return ``text`` with a coloured letter in place of each version in the trace."""
     short = letters(trace)
 
     def badge(found: re.Match[str]) -> str:
@@ -58,7 +58,7 @@ def marked(trace: Trace, text: str) -> Markup:
             return name
         return f'<b class="version {trace.versions[name]}">{short[name]}</b>'
 
-    for name in trace.versions:  # sentences of the checks have the plain name, with the value
+    for name in trace.versions:  # checker messages have the unmarked write id and its value
         bare = rf"(?<![\w⟦]){re.escape(name)}(?![\w:⟧])( \(put '[^']*'\))?"
         text = re.sub(bare, f"⟦{name}⟧", text)
     return Markup(_VERSION.sub(badge, escape(formats.printable(text), quote=False)))
@@ -118,24 +118,24 @@ class _Drawing:
         )  # fmt: skip
 
     def _groups(self) -> Iterator[str]:
-        for words, kind, nodes in self.trace.groups:
-            places = [self.x[each] for each in nodes]
+        for label, kind, nodes in self.trace.groups:
+            places = [self.x[node] for node in nodes]
             left, right = (
                 min(places) - self.size.pitch / 2 + 3,
                 max(places) + self.size.pitch / 2 - 3,
             )
             yield svg.rect(left, 26, right - left, self.bottom - 26, f"group {kind}", rx=8)
             if self.size.labels:
-                yield self._text(words, (left + right) / 2, 18, f"group-name middle {kind}")
+                yield self._text(label, (left + right) / 2, 18, f"group-name middle {kind}")
 
     def _lanes(self) -> Iterator[str]:
-        """Yield the line of each column, in the colours of what its replica held."""
-        held: dict[str, list[tuple[float, list[str]]]] = {each: [] for each in self.columns}
+        """Yield the line of each column, coloured by the versions that its replica stored."""
+        changes: dict[str, list[tuple[float, list[str]]]] = {column: [] for column in self.columns}
         for row, node, versions in self.trace.holds:
-            if node in held:
+            if node in changes:
                 exact = row >= 0 and self.trace.rows[row].node == node
                 at = TOP - 6 if row < 0 else self.y(row if exact else row + 0.5)
-                held[node].append((at, versions))
+                changes[node].append((at, versions))
         for name, x in self.x.items():
             yield svg.text(name, x, 46, "column middle")
             if name in self.trace.down:
@@ -143,50 +143,50 @@ class _Drawing:
             if name in self.trace.clients:
                 yield svg.line(x, TOP - 6, x, self.bottom, "thread")
                 continue
-            stretches = [(TOP - 6.0, list[str]()), *held[name]]
-            ends = [*(at for at, _ in stretches[1:]), self.bottom]
-            for (start, versions), end in zip(stretches, ends, strict=True):
-                for born, died in self._lives(name):
-                    if min(end, died) > max(start, born):
-                        yield from self._held(x, max(start, born), min(end, died), versions)
+            segments = [(TOP - 6.0, list[str]()), *changes[name]]
+            ends = [*(at for at, _ in segments[1:]), self.bottom]
+            for (start, versions), end in zip(segments, ends, strict=True):
+                for started, stopped in self._lives(name):
+                    if min(end, stopped) > max(start, started):
+                        yield from self._held(x, max(start, started), min(end, stopped), versions)
 
     def _lives(self, name: str) -> list[tuple[float, float]]:
-        """Return from when until when a node was up."""
-        found, since = [], self.bottom if name in self.trace.down else TOP - 6.0
+        """Return the y ranges during which a node was up."""
+        ranges, since = [], self.bottom if name in self.trace.down else TOP - 6.0
         for place, row in enumerate(self.trace.rows):
             if row.node == name and row.down:
-                found.append((since, self.y(place)))
+                ranges.append((since, self.y(place)))
                 since = self.bottom
             elif row.node == name and row.down is False:
                 since = self.y(place)
-        return [*found, (since, self.bottom)]
+        return [*ranges, (since, self.bottom)]
 
     def _held(self, x: float, start: float, end: float, versions: Sequence[str]) -> Iterator[str]:
-        known = [each for each in versions if each in self.short][:3]
+        known = [version for version in versions if version in self.short][:3]
         if not known:
             yield svg.line(x, start, x, end, f"held {'other' if versions else 'nothing'}")
-        for place, each in enumerate(known):  # siblings lie side by side
+        for place, version in enumerate(known):  # siblings lie side by side
             at = x + 8 * (place - (len(known) - 1) / 2)
-            yield svg.line(at, start, at, end, f"held {self.trace.versions[each]}")
+            yield svg.line(at, start, at, end, f"held {self.trace.versions[version]}")
             if start < TOP:
-                yield svg.text(f"has {self.short[each]}", at, 62 + 12 * place, "tick middle")
+                yield svg.text(f"has {self.short[version]}", at, 62 + 12 * place, "tick middle")
 
     def _arrows(self) -> Iterator[str]:
-        for each in self.trace.arrows:
-            if each.sender not in self.x or each.receiver not in self.x:
+        for arrow in self.trace.arrows:
+            if arrow.sender not in self.x or arrow.receiver not in self.x:
                 continue
-            start, end = self._ends(each)
+            start, end = self._ends(arrow)
             self.lines.append((start, end))
-            step = each.until if each.until is not None else each.since
+            step = arrow.until if arrow.until is not None else arrow.since
             (x1, y1), (x2, y2) = start, end
             length = max(((x2 - x1) ** 2 + (y2 - y1) ** 2) ** 0.5, 1)
-            gap = 0 if each.receiver in self.trace.clients or each.kind == "lost" else 7
+            gap = 0 if arrow.receiver in self.trace.clients or arrow.kind == "lost" else 7
             x2, y2 = x2 - (x2 - x1) * gap / length, y2 - (y2 - y1) * gap / length
             shaft = svg.line(x1, y1, x2, y2, "shaft")
-            title = svg.tooltip(f"{each.sender} to {each.receiver}: {self._plain(each.words)}")
+            title = svg.tooltip(f"{arrow.sender} to {arrow.receiver}: {self._plain(arrow.words)}")
             yield svg.group(
-                [title, shaft, self._head((x1, y1), (x2, y2), each.kind)],
-                f"arrow {each.kind}".strip(), data_step=step or 0,
+                [title, shaft, self._head((x1, y1), (x2, y2), arrow.kind)],
+                f"arrow {arrow.kind}".strip(), data_step=step or 0,
             )  # fmt: skip
 
     def _ends(self, each: Arrow) -> tuple[Point, Point]:
@@ -204,7 +204,7 @@ class _Drawing:
         return (x1, self.y(start)), (x2, self.y(each.until))
 
     def _head(self, start: Point, end: Point, kind: str) -> str:
-        """Return the point of an arrow, or the cross of a message that was lost."""
+        """Return an arrowhead, or a cross for a lost message."""
         (x1, y1), (x2, y2) = start, end
         if kind == "lost":
             return svg.path([f"{svg.move(x2 - 4, y2 - 4)}l8 8m0 -8l-8 8"], "lost-cross")
@@ -225,7 +225,7 @@ class _Drawing:
             )
 
     def _labels(self) -> Iterator[str]:
-        """Yield the times, and what each arrow carries where the fewest lines cross it."""
+        """Yield the times and the message labels, each placed where the fewest lines cross it."""
         before = ""
         for place, row in enumerate(self.trace.rows):
             at = moment(self.trace, row.at_ns)
@@ -237,29 +237,29 @@ class _Drawing:
             )
         for x in self.x.values():
             self.lines.append(((x, TOP), (x, self.bottom)))
-        told = any(each.kind == "wrong" for each in self.trace.arrows)
-        last = len(self.trace.rows) - 1 if self.trace.breaks and not told else None
+        has_wrong_arrow = any(arrow.kind == "wrong" for arrow in self.trace.arrows)
+        last = len(self.trace.rows) - 1 if self.trace.breaks and not has_wrong_arrow else None
         for place, row in enumerate(self.trace.rows):
             if row.label and self.size.labels:
                 kind = "wrong" if place == last else "news"
                 yield self._label(row.label, (self.x[row.node], self.y(place)), kind, place, 1)
-        below: Counter[str] = Counter()  # how much is written under a column
-        for each in self.trace.arrows:
-            if each.receiver not in self.x or each.sender not in self.x or not each.words:
+        below: Counter[str] = Counter()  # height of the labels under each column
+        for arrow in self.trace.arrows:
+            if arrow.receiver not in self.x or arrow.sender not in self.x or not arrow.words:
                 continue
-            if not (self.size.labels or each.kind == "wrong"):
+            if not (self.size.labels or arrow.kind == "wrong"):
                 continue
-            (x1, _), end = self._ends(each)
-            step = each.until if each.until is not None else each.since or 0
+            (x1, _), end = self._ends(arrow)
+            step = arrow.until if arrow.until is not None else arrow.since or 0
             side = 1 if end[0] > x1 else -1
-            if each.kind == "late":
-                for said in (each.words, f"{each.late_ns / 1e6:.0f} ms late"):
-                    below[each.receiver] += 13
-                    base = end[1] + 1 + below[each.receiver]
-                    yield self._text(said, end[0], base, "label late middle")
+            if arrow.kind == "late":
+                for text in (arrow.words, f"{arrow.late_ns / 1e6:.0f} ms late"):
+                    below[arrow.receiver] += 13
+                    base = end[1] + 1 + below[arrow.receiver]
+                    yield self._text(text, end[0], base, "label late middle")
                     self.taken.append((end[0], base - 10, end[0], base + 3))
             else:
-                yield self._label(each.words, end, each.kind, step, side)
+                yield self._label(arrow.words, end, arrow.kind, step, side)
 
     def _label(self, words: str, at: Point, kind: str, step: int, side: int) -> str:
         """Place a label near a point: ahead of the arrow if there is room, else around it."""
@@ -279,9 +279,9 @@ class _Drawing:
         return self._text(words, left, base, f"label {kind}".strip(), step)
 
     def _cost(self, box: Box) -> int:
-        """Return how much lies under a label already."""
+        """Return the penalty for a label at ``box``: lines crossed, labels covered, overflow."""
         left, top, right, bottom = box
-        crossed = sum(_crosses(box, *each) for each in self.lines)
+        crossed = sum(_crosses(box, *line) for line in self.lines)
         covered = sum(
             left < other[2] and other[0] < right and top < other[3] and other[1] < bottom
             for other in self.taken
@@ -290,7 +290,7 @@ class _Drawing:
         return crossed + 3 * covered + 9 * outside
 
     def _plain(self, words: str) -> str:
-        plain = _VERSION.sub(lambda found: self.short.get(found[1], found[1]), words)
+        plain = _VERSION.sub(lambda match: self.short.get(match[1], match[1]), words)
         return formats.printable(plain)
 
     def _text(self, words: str, x: float, y: float, class_: str, step: int | None = None) -> str:
@@ -298,8 +298,8 @@ class _Drawing:
         content = []
         for place, part in enumerate(_VERSION.split(words)):
             kind = self.trace.versions.get(part, "") if place % 2 else ""
-            said = escape(formats.printable(self.short.get(part, part)))
-            content.append(svg.element("tspan", said, class_=f"letter {kind}") if kind else said)
+            text = escape(formats.printable(self.short.get(part, part)))
+            content.append(svg.element("tspan", text, class_=f"letter {kind}") if kind else text)
         data = {} if step is None else {"data_step": step}
         return svg.element("text", "".join(content), x=x, y=y, class_=class_, **data)
 

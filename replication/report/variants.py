@@ -1,6 +1,6 @@
 """Several runs of a scenario side by side: their answers, one table, and a page with links.
 
-Every figure is in the report of its run too.
+Every number also appears in the report of its own run.
 """
 
 from collections import Counter
@@ -31,14 +31,14 @@ _COLUMN_WIDTH = 13
 _GAP = 2
 _RANGE_BREAK = " to\n"
 COLUMNS_MAX = 5  # of variants on a page
-ANSWERS_MAX = 5  # to read one after the other
+ANSWERS_MAX = 5  # more variants than this get one combined headline
 
 
 def answers(found: Sequence[RunFindings]) -> list[tuple[str, str]]:
     """Return (variant, headline), from the same medians over seeds as the table.
 
-    Several systems have one headline together, and so have too many variants. That of a control run
-    follows the one it belongs to.
+    Several systems share one headline, as do more than ``ANSWERS_MAX`` variants. The headline of a
+    control run follows that of the run it belongs to.
     """
     found, controls = split_controls(found)
     groups = _by_variant(found)
@@ -58,13 +58,13 @@ def answers(found: Sequence[RunFindings]) -> list[tuple[str, str]]:
         control_sides = {family: _controls_of(s, found, controls) for family, s in sides.items()}
         first, *rest = _headlines(runs[0], sides, control_sides)
         if len(runs) == 1 and not rest:
-            first = formats.sentence(runs[0].answer)  # as stored, with the definitions of its time
+            first = formats.sentence(runs[0].answer)  # as stored, with that run's definitions
         listed += [(name if len(groups) > 1 else "", first), *(("", text) for text in rest)]
     return listed
 
 
 def _headlines(run: RunFindings, sides: Columns, controls: Columns) -> list[str]:
-    """Return the headline of some sides, and that of their control runs if there are any."""
+    """Return the headline of ``sides``, then that of their control runs if there are any."""
     medians = {name: over_seeds(runs) for name, runs in sides.items()}
     control_medians = {name: over_seeds(runs) for name, runs in controls.items() if runs}
     metrics = headline_metrics(run.answer_form, run.measures)
@@ -118,25 +118,25 @@ def columns(found: Sequence[RunFindings]) -> dict[str, list[SideFindings]]:
                 paired[f"{head} (control)"] = control_sides
         return paired
     groups = _by_variant(found)
-    times = Counter(family for runs in groups.values() for family in runs[0].sides)
+    occurrences = Counter(family for runs in groups.values() for family in runs[0].sides)
     varied: dict[str, list[SideFindings]] = {}
     shared: dict[str, list[SideFindings]] = {}
     for name, runs in groups.items():
         for family, side in runs[0].sides.items():
             title = formats.sentence(side.title)
-            alone = times[family] == 1 and len(groups) > 1
+            alone = occurrences[family] == 1 and len(groups) > 1
             head = f"{family}, {title}" if alone or len(groups) == 1 else f"{name}, {title}"
             (shared if alone else varied)[head] = [run.sides[family] for run in runs]
-    found_all = {**varied, **shared}
-    by_title = {formats.sentence(sides[0].title): sides for sides in found_all.values()}
-    listed = len(groups) > 1 and all("=" in name for name in groups)  # else they have names
-    return by_title if listed and len(by_title) == len(found_all) else found_all
+    merged = {**varied, **shared}
+    by_title = {formats.sentence(sides[0].title): sides for sides in merged.values()}
+    listed = len(groups) > 1 and all("=" in name for name in groups)  # else variants are named
+    return by_title if listed and len(by_title) == len(merged) else merged
 
 
 def table(found: Sequence[RunFindings]) -> list[Row]:
-    """Return the rows of the question, then those in which the variants differ.
+    """Return the rows of the scenario's metrics, then those in which the variants differ.
 
-    If the machine was too busy for the times of some columns to count, a first row says so.
+    If the machine was too busy for the timings of some columns to be valid, the first row says so.
     """
     compared = columns(found)
     busy = {
@@ -149,16 +149,14 @@ def table(found: Sequence[RunFindings]) -> list[Row]:
 
 
 def _names(heads: Sequence[str]) -> dict[str, str]:
-    """Return the name of the variant for each head, or the head where a variant has several."""
-    parted = {head: head.partition(", ") for head in heads}
-    names = {
-        head: title if name in [*Family] else name for head, (name, _, title) in parted.items()
-    }
+    """Return the variant name of each heading, or the headings if the names are not unique."""
+    parts = {head: head.partition(", ") for head in heads}
+    names = {head: title if name in [*Family] else name for head, (name, _, title) in parts.items()}
     return names if len({*names.values()}) == len(heads) else {head: head for head in heads}
 
 
 def grid(found: Sequence[RunFindings], columns_max: int) -> Table:
-    """Return the table with a column for each variant, or a row if there are more."""
+    """Return the table with a column per variant, or a row each if they exceed ``columns_max``."""
     heads, compared = list(columns(found)), table(found)
     configured = {head: sides[0].configuration for head, sides in columns(found).items()}
     if len(heads) <= columns_max:
@@ -171,20 +169,20 @@ def grid(found: Sequence[RunFindings], columns_max: int) -> Table:
 
 
 def originals(found: Sequence[RunFindings]) -> dict[str, str]:
-    """Return how the systems behind the models did, by the title of the model."""
+    """Return the results of the real system behind each model, by the title of the model."""
     known = {f"{LIKE}{name}": model.original for name, model in models().items()}
     sides = [side for run in found for side in run.sides.values()]
-    return {each.title: known[each.backend] for each in sides if known.get(each.backend)}
+    return {side.title: known[side.backend] for side in sides if known.get(side.backend)}
 
 
 def print_table(console: Console, found: Sequence[RunFindings], page: Path | None = None) -> None:
     fit = max(1, (console.width - _LABEL_WIDTH_MIN) // (_COLUMN_WIDTH + _GAP))
-    said = answers(found)
-    if any(words for _, words in said):
+    headlines = answers(found)
+    if any(message for _, message in headlines):
         listed = Printed.grid(padding=(0, _GAP))
-        named = any(name for name, _ in said)
-        for name, words in said:
-            listed.add_row(*([Text(name, style="bold")] if named else []), Text(words))
+        named = any(name for name, _ in headlines)
+        for name, message in headlines:
+            listed.add_row(*([Text(name, style="bold")] if named else []), Text(message))
         console.print(listed)
         console.print()
     shown = grid(found, fit)
@@ -205,18 +203,18 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
         printed.add_row(terminal_head(label, text, max(label_room, label_width)), *values)
     console.print(printed)
     console.print()
-    for title, words in originals(found).items():
-        console.print(f"{title}: {words}\n")
-    for words in remarks(found):
-        console.print(f"{formats.sentence(words)}\n")
-    if words := conclusion(found):
-        console.print(Text(words))
+    for title, message in originals(found).items():
+        console.print(f"{title}: {message}\n")
+    for message in remarks(found):
+        console.print(f"{formats.sentence(message)}\n")
+    if message := conclusion(found):
+        console.print(Text(message))
     if page is not None:
         console.print(f"Page:  {page}", soft_wrap=True)
 
 
 def _range_below(cell: str, columns: int) -> str:
-    """Break "34 ms (5 ms to 48 ms)" before its range, so that no number is parted from its unit."""
+    """Break "34 ms (5 ms to 48 ms)" before its range, so that numbers stay with their units."""
     value, opening, spread = cell.partition(" (")
     if not opening:
         return cell
@@ -224,9 +222,9 @@ def _range_below(cell: str, columns: int) -> str:
 
 
 def conclusion(found: Sequence[RunFindings]) -> str:
-    """Say how many expectations were met; if a run is no pass, which one and why."""
+    """Say how many expectations were met and, if a run did not pass, which one and why."""
     found, _ = split_controls(found)
-    results = [each.verdict for run in found for each in run.expectations]
+    results = [result.verdict for run in found for result in run.expectations]
     counted = f" ({results.count(Verdict.VALID)} of {len(results)})" if results else ""
     verdicts = [run.verdict for run in found]
     worst = found[verdicts.index(combine(verdicts))]
@@ -236,7 +234,7 @@ def conclusion(found: Sequence[RunFindings]) -> str:
 
 
 def _span(found: Sequence[RunFindings]) -> str:
-    """Return the range over all variants of each metric in the headline, and whose the ends are."""
+    """Return the range of each headline metric over all variants, naming the two extremes."""
     compared = {head: over_seeds(sides) for head, sides in columns(found).items()}
     names = _names(list(compared))
     sentences = []
@@ -255,23 +253,23 @@ def _span(found: Sequence[RunFindings]) -> str:
 
 
 def markdown_table(found: Sequence[RunFindings]) -> str:
-    """Return the answers and the few rows that matter, of one run or of several."""
+    """Return the answers and headline metrics of one or more runs as Markdown."""
     question = formats.sentence(found[0].question)
     if len(found) > 1:
-        notes = [f"{title}: {words}" for title, words in originals(found).items()]
+        notes = [f"{title}: {text}" for title, text in originals(found).items()]
         notes += [*map(formats.sentence, remarks(found)), conclusion(found)]
         return short_markdown(question, answers(found), grid(found, COLUMNS_MAX), notes)
     summary = summarize(found[0])
     lines = [[row.label, *map(row.text, summary.run.sides)] for row in summary.short]
     shown = Table("", [head.configured(head.title) for head in summary.heads], lines)
-    doubts = [str(mark) for mark in summary.trust if mark.serious]
-    notes = [*doubts, *summary.remarks, summary.as_expected]
+    caveats = [str(mark) for mark in summary.trust if mark.serious]
+    notes = [*caveats, *summary.remarks, summary.as_expected]
     answer = summary.run.answer or summary.verdict_words
     return short_markdown(question, [("", answer)], shown, notes, summary.run.again)
 
 
 def comparison(found: Sequence[RunFindings]) -> str:
-    """Return the page; the folders of the runs are beside its own."""
+    """Return the HTML comparison report, which links to run directories next to its own."""
     several = len({run.seed for run in found}) > 1
     pictures = [
         (
@@ -286,6 +284,6 @@ def comparison(found: Sequence[RunFindings]) -> str:
         answers=answers(found),
         table=grid(found, COLUMNS_MAX),
         originals=originals(found),
-        remarks=[formats.sentence(words) for words in remarks(found)],
+        remarks=[formats.sentence(remark) for remark in remarks(found)],
         pictures=pictures,
     )  # fmt: skip

@@ -1,4 +1,4 @@
-"""How likely a read is fresh, by the time since the write: measured beside predicted (PBS)."""
+"""Probabilistically bounded staleness (PBS): measured and predicted freshness after a write."""
 
 from collections.abc import Iterable
 from math import sqrt
@@ -18,7 +18,7 @@ Z95 = 1.96
 
 
 def chapters(run: RunFindings) -> list[Chapter]:
-    """Return what is to be said of every side that has partial quorums."""
+    """Return the PBS report of every side that has a PBS analysis."""
     return [
         Chapter(name, list(_sentences(side.pbs)), list(_tables(side.pbs)))
         for name, side in run.sides.items()
@@ -28,12 +28,12 @@ def chapters(run: RunFindings) -> list[Chapter]:
 
 def _sentences(found: Pbs) -> Iterable[str]:
     n, r, w = found.n, found.r, found.w
-    reads = sum(each.reads for each in found.bins)
+    reads = sum(bucket.reads for bucket in found.bins)
     if r + w > n:
         yield (
             f"R={r} and W={w} of N={n} replicas overlap: by the model no read is ever stale while "
             f"nothing fails. Of {formats.plural(reads, 'read')} then "
-            f"{formats.count(sum(each.reads - each.fresh for each in found.bins))} missed the "
+            f"{formats.count(sum(b.reads - b.fresh for b in found.bins))} missed the "
             "newest write."
         )
     else:
@@ -70,7 +70,7 @@ def _tables(found: Pbs) -> Iterable[Table]:
             title="Fresh reads by the time since the write was acknowledged",
             columns=["since the write", "reads", "fresh, measured", "95 % of such samples",
                      "fresh, predicted"],
-            rows=[_bin_row(each) for each in found.bins],
+            rows=[_bin_row(bucket) for bucket in found.bins],
         )  # fmt: skip
     if found.within_measured:
         yield Table(
@@ -100,7 +100,7 @@ def _bin_row(each: VisibilityBin) -> list[str]:
 
 
 def interval(each: VisibilityBin) -> tuple[float, float]:
-    """Return the 95 % interval of a share (Wilson 1927); narrow where there are many reads."""
+    """Return the 95 % confidence interval of a bin's fraction of fresh reads (Wilson 1927)."""
     n, share = each.reads, each.share
     middle = share + Z95**2 / (2 * n)
     spread = Z95 * sqrt(share * (1 - share) / n + Z95**2 / (4 * n * n))
@@ -118,17 +118,17 @@ def drawing(summary: Summary) -> str:
     if not shown:
         return ""
     pitch = TOP + HEIGHT + AXIS_HEIGHT
-    curves = [_curve(*each, number * pitch) for number, each in enumerate(shown)]
-    parts = [svg.group(list(each), "side") for each in curves]
+    curves = [_curve(*entry, number * pitch) for number, entry in enumerate(shown)]
+    parts = [svg.group(list(curve), "side") for curve in curves]
     label = "Share of fresh reads by the time since the write; the table has the numbers"
     return svg.drawing(parts, WIDTH, len(shown) * pitch, label)
 
 
 def _curve(title: str, pbs: Pbs, top: float) -> Iterable[str]:
-    # The last bin reaches to the end of the run: what is in it is beyond the axis.
+    # The last bin extends to the end of the run, beyond the axis, so it is not drawn.
     bins = pbs.bins[:-1]
-    predicted = [(each, each.predicted) for each in bins if each.predicted is not None]
-    lows = [interval(each)[0] for each in bins] + [share for _, share in predicted]
+    predicted = [(bucket, bucket.predicted) for bucket in bins if bucket.predicted is not None]
+    lows = [interval(bucket)[0] for bucket in bins] + [share for _, share in predicted]
     y = svg.Linear(max(min(lows) - 0.05, 0.0), 1.0, top + TOP + HEIGHT, top + TOP)
     x = svg.Linear(0.0, bins[-1].to_ms, LEFT, WIDTH - RIGHT)
     yield svg.text(f"{title}: share of reads that are fresh", LEFT, top + 16, "side-title")
@@ -137,25 +137,25 @@ def _curve(title: str, pbs: Pbs, top: float) -> Iterable[str]:
         yield svg.line(x.at(tick), y.end, x.at(tick), y.start + 4, "grid")
         label = formats.setting_ms(tick) if tick else "0"
         yield svg.text(label, x.at(tick), y.start + 17, "tick middle")
-    words = "time from the acknowledgement of the newest write to the begin of the read"
-    yield svg.text(words, WIDTH - RIGHT, y.start + 34, "panel-title end")
+    text = "time from the acknowledgement of the newest write to the begin of the read"
+    yield svg.text(text, WIDTH - RIGHT, y.start + 34, "panel-title end")
     if predicted:
-        points = [f"{svg.number(_middle(x, each))} {svg.number(y.at(share))}"
-                  for each, share in predicted]  # fmt: skip
+        points = [f"{svg.number(_middle(x, bucket))} {svg.number(y.at(share))}"
+                  for bucket, share in predicted]  # fmt: skip
         yield svg.path(["M", "L".join(points)], "predicted")
         last = bins[-1].predicted or 0
         yield svg.text("predicted", x.end - 6, y.at(last) + 18, "predicted-text end")
-    for each in bins:
-        (low, high), at = interval(each), _middle(x, each)
-        words = (
-            f"{formats.number(each.from_ms)} to {formats.number(each.to_ms)} ms: "
-            f"{formats.share(each.share)} of {formats.plural(each.reads, 'read')} fresh"
+    for bucket in bins:
+        (low, high), at = interval(bucket), _middle(x, bucket)
+        text = (
+            f"{formats.number(bucket.from_ms)} to {formats.number(bucket.to_ms)} ms: "
+            f"{formats.share(bucket.share)} of {formats.plural(bucket.reads, 'read')} fresh"
         )
-        if each.predicted is not None:
-            words += f", predicted {formats.share(each.predicted)}"
+        if bucket.predicted is not None:
+            text += f", predicted {formats.share(bucket.predicted)}"
         bar = svg.line(at, y.at(low), at, y.at(high), "measured-bar")
-        dot = svg.circle(at, y.at(each.share), 4, "measured")
-        yield svg.group([svg.tooltip(words), bar, dot])
+        dot = svg.circle(at, y.at(bucket.share), 4, "measured")
+        yield svg.group([svg.tooltip(text), bar, dot])
 
 
 def _middle(x: svg.Linear, each: VisibilityBin) -> float:

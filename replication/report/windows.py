@@ -65,6 +65,6 @@ def _rows(sides: Sequence[SideFindings], number: int) -> Iterator[list[str]]:
             if group == ALL_CLIENTS:
                 yield [label, *cells]
                 if set(cells) <= {"0", formats.DASH}:
-                    break  # and so it is in every group
+                    break  # every group would be zero or empty too
             else:
                 yield [f"… {group}", *cells]

@@ -25,18 +25,18 @@ def drawing(side: SideFindings, picture: WitnessPicture) -> str:
     parts: list[str] = []
     for row, band in enumerate(picture.bands):
         start, end = x.at(band.start_ns), max(x.at(band.end_ns), x.at(band.start_ns) + 2)
-        words = f"fault {band.fault}: {band.words}"
-        parts.append(svg.rect(start, 0, end - start, bottom, "fault-band", words))
+        label = f"fault {band.fault}: {band.words}"
+        parts.append(svg.rect(start, 0, end - start, bottom, "fault-band", label))
         parts.append(svg.line(start, 0, start, bottom, "fault-edge"))
         parts.append(svg.line(end, 0, end, bottom, "fault-edge"))
-        shown = cut(words, WIDTH - LEFT - 4)
+        shown = cut(label, WIDTH - LEFT - 4)
         parts.append(svg.text(shown, LEFT + 4, BAND_HEIGHT * row + 11, "fault-text"))
     for row, bar in enumerate(picture.bars):
         parts += _bar(side, x, bar, top + ROW_HEIGHT * row)
     for at_ns in (picture.start_ns, picture.end_ns):
-        words = formats.moment(at_ns, side.load_start_ns)
+        label = formats.moment(at_ns, side.load_start_ns)
         ended = "tick end" if at_ns == picture.end_ns else "tick"
-        parts.append(svg.text(words, x.at(at_ns), bottom + 16, ended))
+        parts.append(svg.text(label, x.at(at_ns), bottom + 16, ended))
     if picture.left_out:
         parts.append(svg.text(picture.left_out, LEFT, bottom + 32, "tick"))
     height = bottom + AXIS_HEIGHT + (16 if picture.left_out else 0)
@@ -66,7 +66,7 @@ def _bar(side: SideFindings, x: svg.Linear, bar: WitnessBar, y: float) -> Iterab
 
 
 def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
-    """Return the same picture for a terminal. Without a side, times are lines of a file."""
+    """Return the same timeline as terminal text. Without ``side``, times are file line numbers."""
     span = max(picture.end_ns - picture.start_ns, 1)
 
     def column(at_ns: int) -> int:
@@ -75,17 +75,17 @@ def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
 
     labels = [f"{bar.client} {bar.words}" for bar in picture.bars]
     labels += [f"fault {band.fault}" for band in picture.bands]
-    width = min(max((len(each) for each in labels), default=0), 34)
+    width = min(max((len(label) for label in labels), default=0), 34)
     begin, end = (
         f"line {at}" if side is None else formats.moment(at, side.load_start_ns)
         for at in (picture.start_ns, picture.end_ns)
     )
-    found = [f"  {'':{width}}  {begin}{end:>{max(TEXT_COLUMNS - len(begin), 1)}}"]
+    lines = [f"  {'':{width}}  {begin}{end:>{max(TEXT_COLUMNS - len(begin), 1)}}"]
     for band in picture.bands:
         start, stop = column(band.start_ns), column(band.end_ns)
         shade = " " * start + "░" * (stop - start + 1)
         label = f"fault {band.fault}"
-        found.append(f"  {label:{width}}  {shade}")
+        lines.append(f"  {label:{width}}  {shade}")
     for bar, label in zip(picture.bars, labels, strict=False):
         line = [" "] * TEXT_COLUMNS
         start, stop = column(bar.start_ns), column(bar.end_ns)
@@ -98,10 +98,10 @@ def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
         mark = "*" if bar.proof else " "
         node = f" {bar.node}" if bar.node else ""
         shown = formats.shortened(label, width)
-        found.append(f"{mark} {shown:{width}}  {''.join(line).rstrip()}{node}")
+        lines.append(f"{mark} {shown:{width}}  {''.join(line).rstrip()}{node}")
     notes = ["* proves it"]
     if any(bar.point_ns is not None for bar in picture.bars):
         notes.append("● when it may have taken effect, in an order of all but the last")
     if picture.left_out:
         notes.append(picture.left_out)
-    return found + [f"  {'':{width}}  {note}" for note in notes]
+    return lines + [f"  {'':{width}}  {note}" for note in notes]

@@ -1,13 +1,13 @@
 """Coursework: ten labs, checked by the simulator.
 
-A lab is a folder below ``course``: ``lab.toml``, the sheet, a starter, and the files that its parts
-need. A part is one of four kinds:
+A lab is a directory in ``course`` with ``lab.toml``, the assignment sheet, starter code and the
+files that its parts need. A part is one of four kinds:
 
-- ``scenario``: what clients see. It passes when every ``[[expect]]`` is met.
-- ``swarm``: the same, with another load and other faults for each seed.
-- ``script``: rare orders of messages and restarts, played to one replica. A scenario may have one
-  besides, so that a mistake is found whatever the seeds are.
-- ``question``: predictions about runs of our own two clusters, for experiments.
+- ``scenario``: a simulated run, as clients observe it. It passes when every ``[[expect]]`` is met.
+- ``swarm``: the same, with a different workload and different faults for each seed.
+- ``script``: rare interleavings of messages and restarts, applied to one replica. A scenario may
+  also have a script, so that a bug is found regardless of the seeds.
+- ``question``: questions about runs of the two built-in clusters, for experiments.
 
 ::
 
@@ -15,5 +15,5 @@ need. A part is one of four kinds:
                                    │
                      sandbox ──▶ submission     the student's code, in a process of its own
 
-The process that judges never imports a submission.
+The grading process never imports a submission.
 """

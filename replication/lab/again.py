@@ -1,6 +1,6 @@
-"""Why a part failed, step by step: its seed or its script once more, and recorded this time.
+"""Step-by-step explanation of a failed part, by rerunning its seed or script with recording.
 
-Only what failed is run again, and only when a page is to be written: grading has none.
+Only the failure is rerun, and only when an HTML report is written, which grading never does.
 """
 
 import time
@@ -30,13 +30,13 @@ from replication.simulation.execute import simulate
 from replication.simulation.recording import Recorder
 from replication.simulation.retelling import retell
 
-STEPS_MAX = 30_000  # of a run that does not come to an end
+STEPS_MAX = 30_000  # recorded for a run that does not terminate
 ENDLESS_NS = 1 << 60
-CPU_S = 30  # two runs, of which each is watched
+CPU_S = 30  # for two runs, both instrumented
 
 
 class Told(msgspec.Struct, frozen=True):
-    """A trace, and which focus it is of."""
+    """A trace, and the index of the focus that it explains."""
 
     place: int = 0
     trace: Trace | None = None
@@ -51,7 +51,7 @@ def run_again(
     found: Sequence[Focus],
     acknowledge: int,
 ) -> None:
-    """Simulate a seed with a recorder, and send the steps that explain one of the focuses."""
+    """Simulate a seed with a recorder, and send the trace that explains one of the focuses."""
 
     def run() -> None:
         load(source)
@@ -61,9 +61,9 @@ def run_again(
             simulate(plan, Family(family), recorder=recorder)
             return True
 
-        most = STEPS_MAX if found[0].endless else None
-        told = retell(simulated, found, acknowledge, most)
-        connection.send_bytes(msgspec.msgpack.encode(Told(*told) if told else Told()))
+        steps_max = STEPS_MAX if found[0].endless else None
+        explanation = retell(simulated, found, acknowledge, steps_max)
+        connection.send_bytes(msgspec.msgpack.encode(Told(*explanation) if explanation else Told()))
 
     limited(run, partial(_give_up, connection), CPU_S)
 
@@ -75,7 +75,7 @@ def play_again(
     played: Sequence[Sequence[Any]],
     said: str,
 ) -> None:
-    """Do to a replica what a script did, and send these steps."""
+    """Replay the steps of a script on a replica, and send their trace."""
 
     def run() -> None:
         trace = replay(Hosted(load(source).backend, tuple(members)), played, said)
@@ -89,16 +89,16 @@ def _give_up(connection: Connection, words: str) -> None:
 
 
 def _told(work: Callable[..., None], *arguments: Any) -> Told:
-    """Return what a sandbox tells; nothing if the code keeps it from that."""
-    with sandbox(work, *arguments) as there:
+    """Run ``work`` in a sandbox and return its result, which is empty if the submission fails."""
+    with sandbox(work, *arguments) as process:
         try:
-            return there.hear(Told)
+            return process.hear(Told)
         except Failed:
             return Told()
 
 
 def explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | None]:
-    """Return why a part failed, by the witness with the fewest steps, and these steps."""
+    """Return why a part failed, using the witness with the shortest trace, and that trace."""
     miss, trace = _explained(lab, result, source)
     if trace is not None:
         seed = [] if result.seed is None else [f"seed {result.seed}"]
@@ -111,13 +111,13 @@ def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | 
     assert miss is not None, "the part failed"
     if miss.played:
         return miss, _told(play_again, source, MEMBERS, miss.played, miss.words).trace
-    found, history = to_explain(lab, result), miss.history
-    if not found or result.seed is None:
+    candidates, history = to_explain(lab, result), miss.history
+    if not candidates or result.seed is None:
         return miss, None
     tables = scenario_tables(lab, result.part, source.module, result.seed)
-    wanted = history.promises.w if history else 0
-    told = _told(run_again, source, lab.side, tables, result.seed, found, wanted)
-    trace = told.trace
+    write_quorum = history.promises.w if history else 0
+    explanation = _told(run_again, source, lab.side, tables, result.seed, candidates, write_quorum)
+    trace = explanation.trace
     if trace is not None:
         trace.origin_ns = history.load_start_ns if history else 0
         miss = msgspec.structs.replace(miss, at_ns=trace.rows[-1].at_ns)
@@ -127,13 +127,13 @@ def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | 
             miss = msgspec.structs.replace(miss, words=trace.words, causes=trace.causes)
             finding = miss.findings and miss.findings.sides[lab.side].findings.get(miss.about)
             if finding and finding.witnesses and history:
-                hint = proved(history, finding.witnesses[told.place])
+                hint = proved(history, finding.witnesses[explanation.place])
                 miss = msgspec.structs.replace(miss, proved=hint)
     return miss, trace
 
 
 def to_explain(lab: Lab, result: Result) -> list[Focus]:
-    """Return what could explain a failed part; each does. Nothing if it was not simulated."""
+    """Return the focuses that each explain a failed part; empty if it was not simulated."""
     miss = result.miss
     if miss is not None and miss.words == OUT_OF_TIME:
         return [Focus(miss.words, miss.words, [], ENDLESS_NS, unserved=True, endless=True)]
@@ -147,7 +147,7 @@ def to_explain(lab: Lab, result: Result) -> list[Focus]:
 
 
 def write_page(runs: Path, number: int, miss: Miss, trace: Trace | None) -> Path | None:
-    """Write the page of what failed, which begins with its trace; None if nothing ran."""
+    """Write the HTML report of a failure, starting with its trace; None if nothing ran."""
     if miss.findings is None or miss.history is None:
         if trace is None:
             return None

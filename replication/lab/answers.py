@@ -1,7 +1,7 @@
-"""Experiments: a student runs our own two clusters, and says what the run has shown.
+"""Grading of experiments: a student runs the two built-in clusters and reports the results.
 
-The seed is the student's own, so the numbers of a neighbour are others. They are compared as every
-report writes them: whoever copies one needs no rule for rounding.
+Each student has their own seed, so students get different numbers. Answers are compared as the
+reports format them, so a number copied from a report needs no rounding rule.
 """
 
 import re
@@ -38,11 +38,11 @@ def wrong(
     seed: int,
     lock_format: int = FORMAT,
 ) -> str | None:
-    """Return what is wrong with the answer to a question, None if the run bears it out.
+    """Return what is wrong with the answer to a question, or None if the run confirms it.
 
-    ``folder`` is that of the lab, which may have scenarios of its own. Labs of the first format ask
-    for predictions: there an answer may also be a table with a range or a verdict. Before format 3
-    an answer may also be what an earlier release could have shown.
+    ``folder`` is the lab's directory, which may have its own scenarios. Labs of format 1 ask for
+    predictions, so an answer may also be a table with a range or a verdict. Before format 3, an
+    answer may also be a value that an earlier release could have shown.
     """
     may_guess = lock_format == 1
     if (folder / question.scenario.partition(":")[0]).is_file():
@@ -85,24 +85,26 @@ def _fits_earlier_run(question: Question, answer: object, seed: int) -> bool:
 
 
 def _misread(question: Question, answer: object, seed: int) -> str | None:
-    """The answer is to be what the run shows."""
+    """Return an error message unless the answer matches the value that the run reports."""
     name = _metric(question)
     side, _ = observe(question.scenario, question.side, seed)
-    seen = written(name, measure(side, name))
-    if _bare(answer) == _bare(seen):
+    reported = written(name, measure(side, name))
+    if _bare(answer) == _bare(reported):
         return None
     metric = find_measure(name)
     if metric is not None and metric.is_outage and _bare(answer) in _NO_OUTAGE:
-        if seen == NO_OUTAGE:
+        if reported == NO_OUTAGE:
             return None
     elif unit := unit_ns(name):
         try:
-            if written(name, duration_ns(answer) / unit) == seen:
+            if written(name, duration_ns(answer) / unit) == reported:
                 return None
         except ValueError as error:
             return f"{question.name}: {error}"
     elif not isinstance(answer, int | float | str):
-        return f'{question.name} is {shown(answer)}, expected what the run shows, such as "{seen}"'
+        return (
+            f'{question.name} is {shown(answer)}, expected what the run shows, such as "{reported}"'
+        )
     row, variant = measure_words(name), question.scenario.partition(":")[2]
     where = ", ".join(filter(None, (f'"{row[:1].upper()}{row[1:]}"', variant, side.title)))
     return (
@@ -111,15 +113,15 @@ def _misread(question: Question, answer: object, seed: int) -> str | None:
 
 
 def _bare(value: object) -> str:
-    """Return a number as it stands in a report, without what people leave out."""
+    """Normalize a number for comparison: drop whitespace and digit separators, and fold case."""
     return re.sub(r"[\s,_]", "", str(value)).casefold()
 
 
 def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> str | None:
-    """The answer is to be a range, or a verdict, that the run bears out."""
-    about = {"measure": question.measure} if question.measure else {"check": question.check}
+    """Return an error message unless the run confirms the predicted range or verdict."""
+    subject = {"measure": question.measure} if question.measure else {"check": question.check}
     try:
-        plan = _expecting(question.scenario, [{**answer, "side": question.side, **about}])
+        plan = _expecting(question.scenario, [{**answer, "side": question.side, **subject}])
     except ConfigError as error:
         return f"{question.name}: {error.problems[0].partition(': ')[2]}"
     [expected] = plan.expectations
@@ -142,13 +144,13 @@ def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> st
 
 
 def _meant(name: str, answers: Mapping[str, Any]) -> str:
-    """Return which answer has a name that is nearly right, "" if none has."""
-    found = next((each for each in answers if spelled(each) == spelled(name) and each != name), "")
-    return f'; "{found}" is not its name' if found else ""
+    """Return a hint about an answer whose name nearly matches ``name``, or "" if there is none."""
+    similar = next((key for key in answers if spelled(key) == spelled(name) and key != name), "")
+    return f'; "{similar}" is not its name' if similar else ""
 
 
 def _expecting(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
-    """Return the plan of a scenario with other expectations than its own."""
+    """Return the plan of a scenario with its expectations replaced by ``expect``."""
     return load_scenario(
         scenario,
         [f"expect={toml_value(expect)}"],
@@ -158,11 +160,11 @@ def _expecting(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
 
 
 def _wrong_choice(question: Question, answer: object, seed: int) -> str | None:
-    """The answer is to name the side that does what is needed."""
+    """Return an error message unless the answer names a side that meets all requirements."""
     family = str(answer.get("side") if isinstance(answer, dict) else answer)
     if family not in [*Family]:
         return f'{question.name} is {shown(family)}, expected "leader" or "leaderless"'
-    plan = _expecting(question.scenario, [{**each, "side": family} for each in question.needs])
+    plan = _expecting(question.scenario, [{**need, "side": family} for need in question.needs])
     side, _ = observe(question.scenario, family, seed)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
@@ -171,25 +173,25 @@ def _wrong_choice(question: Question, answer: object, seed: int) -> str | None:
 
 
 def _wrong_proof(question: Question, answer: object, seed: int, least: int) -> str | None:
-    """The answer is to name writes that prove one violation of a check together."""
+    """Return an error message unless the named writes all belong to one violation of the check."""
     given = answer.get("write") if isinstance(answer, dict) else answer
-    named = {str(each) for each in (given if isinstance(given, list) else [given])}
+    named = {str(write_id) for write_id in (given if isinstance(given, list) else [given])}
     if len(named) < least:
         return f"{question.name} is {shown(given)}, expected {least} writes of one violation"
     side, history = observe(question.scenario, question.side, seed)
-    by_index = {each.index: each.write_id for each in history.operations}
+    by_index = {operation.index: operation.write_id for operation in history.operations}
     for witness in side.findings[question.check].witnesses:
-        if named <= {by_index[each] for each in witness.operations}:
+        if named <= {by_index[index] for index in witness.operations}:
             return None
-    words = " and ".join(sorted(named))
-    return f"{question.name}: in the run with seed {seed} no violation names {words}"
+    write_ids = " and ".join(sorted(named))
+    return f"{question.name}: in the run with seed {seed} no violation names {write_ids}"
 
 
 @lru_cache(maxsize=32)
 def observe(scenario: str, side: str, seed: int) -> tuple[SideFindings, History]:
-    """Return what one side of a scenario does with a seed, in the run that a student sees."""
+    """Return one side's findings and history for a seed, as in the student's own run."""
     plan = make_plan(load_scenario(scenario), seed)
-    # What kills the leader kills the same node where there is none: then both sides have to run.
+    # A fault on the leader targets the same node on the leaderless side, so both sides must run.
     both = any("leader" in fault.targets.values() for fault in plan.faults)
     history = _run(scenario, seed, "" if both else side)[Family(side)].history
     return analyse(history), history

@@ -1,4 +1,4 @@
-"""The labs that there are, read from their folders."""
+"""The catalogue of labs, read from their directories."""
 
 import hashlib
 from pathlib import Path
@@ -13,50 +13,50 @@ T = TypeVar("T")
 COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
-WHOSE = "whose"  # the same as in the lock, in the answers: they may come alone
+WHOSE = "whose"  # copy of the lock inside the answers file, which may be submitted alone
 # 1: students predicted instead of measuring. 1 and 2: runs gave other numbers (see ``earlier``).
 FORMAT = 3
 
 
 class Question(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Something that a student reads off a run."""
+    """A question that a student answers from the results of a run."""
 
-    name: str  # in the file of answers
+    name: str  # key in the answers file
     scenario: str
     side: Literal["leader", "leaderless"]
     measure: str = ""
     check: str = ""
-    spread: float = 0  # of a guess: how many times the lower bound the upper may be; 0: no range
+    spread: float = 0  # largest allowed ratio of a prediction's upper to lower bound; 0: no range
     write: bool = False  # the answer names writes that prove a violation of the check
     needs: tuple[dict[str, Any], ...] = ()  # the answer names the side that meets all of these
-    since: int = 1  # labs of an earlier format are not asked
+    since: int = 1  # the first lock format that includes this question
 
 
 class Part(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One thing that a lab is checked by. It gives its points only if every seed passes."""
+    """One graded part of a lab. It awards its points only if every seed passes."""
 
     name: str
     points: int
-    hint: str = ""  # for whatever has none of its own
-    hints: dict[str, str] = {}  # by the check or measure that was missed
-    scenario: str = ""  # one of these four: a file of the lab's folder,
+    hint: str = ""  # default for failures that have no entry in ``hints``
+    hints: dict[str, str] = {}  # by the check or metric that failed
+    scenario: str = ""  # scenario, swarm and script each name a file in the lab's directory
     swarm: str = ""
-    script: str = ""  # (also besides a scenario, for what only some seeds would find)
-    question: tuple[Question, ...] = ()  # or what is asked; every answer has to be right
-    rule: str = ""  # a file of functions that judge the history of a scenario or a swarm as well
-    seeds: int = 1  # how many a student sees
-    hidden: int = 0  # how many more count when it is graded
+    script: str = ""  # may accompany a scenario, for bugs that only some seeds would find
+    question: tuple[Question, ...] = ()  # instead of those three; every answer must be correct
+    rule: str = ""  # a file of additional checks on the history of a scenario or a swarm
+    seeds: int = 1  # number of seeds that a student sees
+    hidden: int = 0  # number of additional seeds used in grading
 
 
 class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """What is added to the task: for a course, or in an experiment for a student.
+    """An extra requirement, chosen per course or, in an experiment, per student.
 
-    So last year's solution is none, and a neighbour's neither.
+    It prevents the reuse of last year's solution or of another student's answers.
     """
 
     name: str
     task: str  # added to the sheet
-    part: Part  # checked besides the others
+    part: Part  # checked in addition to the lab's own parts
 
 
 class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
@@ -65,9 +65,9 @@ class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     title: str
     lesson: str
     hours: str
-    file: str  # that a student writes
+    file: str  # name of the file that a student writes
     part: tuple[Part, ...]
-    cost_s: float = 0  # processor time that grading a solution takes, hidden seeds and all
+    cost_s: float = 0  # CPU time to grade one solution, including the hidden seeds
     side: Literal["", "leader", "leaderless"] = ""  # "": no protocol is written
     no_program: str = ""  # why its clusters can't be made of programs in other languages
     twist: tuple[Twist, ...] = ()
@@ -85,47 +85,47 @@ class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     @property
     def is_experiment(self) -> bool:
-        """Whether it asks for predictions instead of code."""
+        """Whether the lab asks questions instead of asking for code."""
         return not self.side
 
     @property
     def starter(self) -> Path:
-        """What a student begins with."""
+        """The starter file that a student edits."""
         return self.folder / (ANSWERS if self.is_experiment else "starter.py")
 
     @property
     def files(self) -> dict[str, Path]:
-        """The files to hand in, and what a student begins each with."""
+        """The files to submit, each with the path of its starter file."""
         asks = any(part.question for part in self.part)
         return {self.file: self.starter} | ({ANSWERS: self.folder / ANSWERS} if asks else {})
 
 
 class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """Whose lab it is: ``lab.lock`` beside the student's file. The seeds follow from it."""
+    """A student's assignment, stored in ``lab.lock`` next to their file; it sets the seeds."""
 
     lab: str
     student: str = ""
-    course: str = ""  # the word that a lecturer gives out; it chooses the twist
+    course: str = ""  # the course code from the lecturer; it selects the twist
     format: int = FORMAT
 
     @property
     def may_guess(self) -> bool:
-        """Whether a prediction is an answer, too: so it was in labs of the first format."""
+        """Whether predictions are accepted as answers, which holds for lock format 1."""
         return self.format == 1
 
     def of_course(self, course: str | None) -> "Task":
-        """Return it with the word that a grader gives, whatever the student wrote; None: as is."""
+        """Return the task with the grader's course code instead of the student's, unless None."""
         return self if course is None else msgspec.structs.replace(self, course=course)
 
     def twist(self, lab: Lab) -> Twist | None:
-        """Return what is added to the task, if anything is."""
+        """Return the extra requirement of this assignment, if any."""
         chosen_by = (self.course, self.student) if lab.is_experiment else (self.course,)
         if not lab.twist or not (self.course or lab.is_experiment):
             return None
         return lab.twist[_drawn(*chosen_by, lab.name) % len(lab.twist)]
 
     def parts(self, lab: Lab) -> list[Part]:
-        """Return what is checked."""
+        """Return the parts to check, including that of the twist."""
         twist = self.twist(lab)
         return [*lab.part] if twist is None else [*lab.part, twist.part]
 
@@ -136,10 +136,10 @@ class Task(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
     def seeds(self, number: int, part: Part, key: str | None = None) -> list[int]:
         """Return the seeds of a part; with the ``key`` of a grader the hidden ones too."""
-        own = (self.course, self.student, self.lab, str(number))
-        seen = [_drawn(*own, str(each)) for each in range(part.seeds)]
+        identity = (self.course, self.student, self.lab, str(number))
+        visible = [_drawn(*identity, str(index)) for index in range(part.seeds)]
         hidden = [] if key is None else range(part.hidden)
-        return seen + [_drawn(*own, "hidden", key or "", str(each)) for each in hidden]
+        return visible + [_drawn(*identity, "hidden", key or "", str(index)) for index in hidden]
 
 
 def _drawn(*words: str) -> int:
@@ -149,26 +149,26 @@ def _drawn(*words: str) -> int:
 
 def all_labs() -> list[Lab]:
     """Return the labs in the order of the course."""
-    return [read_lab(each.parent) for each in sorted(COURSE.glob("*/lab.toml"))]
+    return [read_lab(path.parent) for path in sorted(COURSE.glob("*/lab.toml"))]
 
 
 def find_lab(wanted: str) -> Lab:
-    """Return a lab by its number or name; raise ConfigError with those that there are."""
+    """Return a lab by its number or name; raise ConfigError listing the available labs."""
     labs = all_labs()
     for lab in labs:
         if wanted in (lab.name, str(lab.number), lab.name.partition("-")[2]):
             return lab
-    raise ConfigError([f"no lab {wanted!r}; there are: {', '.join(each.name for each in labs)}"])
+    raise ConfigError([f"no lab {wanted!r}; there are: {', '.join(lab.name for lab in labs)}"])
 
 
 def read_lab(folder: Path) -> Lab:
-    """Return the lab in a folder; raise ConfigError when its file is wrong."""
+    """Return the lab in a directory; raise ConfigError if its lab.toml is invalid."""
     lab = _read(folder / "lab.toml", Lab)
     return msgspec.structs.replace(lab, folder=folder)
 
 
 def read_task(folder: Path) -> Task:
-    """Return whose lab lies in a folder; raise ConfigError when it is none."""
+    """Return the assignment in a directory; raise ConfigError if there is none."""
     if (task := find_task(folder)) is None:
         begin = "begin with: replication lab start 5 quorums"
         raise ConfigError([f"{folder} has no {LOCK}: it is not the folder of a lab; {begin}"])
@@ -176,16 +176,16 @@ def read_task(folder: Path) -> Task:
 
 
 def find_task(folder: Path) -> Task | None:
-    """Return whose lab lies in a folder, None if nothing there says so."""
-    place = next((folder / each for each in (LOCK, ANSWERS) if (folder / each).is_file()), None)
-    if place is None:
+    """Return the assignment from a directory's lock or answers file, or None if it has none."""
+    path = next((folder / name for name in (LOCK, ANSWERS) if (folder / name).is_file()), None)
+    if path is None:
         return None
-    tables = read_toml(place)
-    found = tables if place.name == LOCK else tables.get(WHOSE)
-    if not isinstance(found, dict):
+    tables = read_toml(path)
+    table = tables if path.name == LOCK else tables.get(WHOSE)
+    if not isinstance(table, dict):
         return None
-    check_format(place, found.setdefault("format", 1), FORMAT)
-    return _converted(place, found, Task)
+    check_format(path, table.setdefault("format", 1), FORMAT)
+    return _converted(path, table, Task)
 
 
 def _read(path: Path, kind: type[T]) -> T:

@@ -1,4 +1,4 @@
-"""A submission, checked part by part."""
+"""Checking of one submission, part by part."""
 
 import ast
 import json
@@ -41,7 +41,7 @@ IMPORTS = {
 
 
 class Result(msgspec.Struct):
-    """What became of a part."""
+    """The result of one part."""
 
     number: int
     part: Part
@@ -49,7 +49,7 @@ class Result(msgspec.Struct):
     seed: int | None = None  # the first that failed; None for a script
     miss: Miss | None = None
     ran: bool = False
-    untested: str = ""  # why a program can't be checked by it
+    untested: str = ""  # why this part cannot check an external program
 
 
 Keep = Callable[[Sequence[Result]], None]
@@ -66,23 +66,23 @@ def check(
     seed: int | None = None,
     keep: Keep = lambda results: None,
 ) -> list[Result]:
-    """Check what lies in ``folder``; with the ``key`` of a grader on the hidden seeds too.
+    """Check the submission in ``folder``; with a grader's ``key``, on the hidden seeds too.
 
-    ``keep`` gets all results before anything runs, with 0 points, and again after each part: who is
-    stopped has what was found until then. A part ends with its first seed that fails. If a protocol
-    fails its first part, the others are not tried: they build on it.
+    ``keep`` receives all results before anything runs, with 0 points, and again after each part, so
+    an interrupted check keeps its partial results. A part stops at its first failing seed. If a
+    protocol fails its first part, the other parts are skipped because they build on it.
     """
     results = [Result(number, part) for number, part in enumerate(task.parts(lab), 1)]
     keep(results)
     sources = {name: read_source(folder / name) for name in lab.files}
-    first = next((each for each in results if not each.part.question), None)
+    first = next((result for result in results if not result.part.question), None)
     for result in results:
         if only not in (None, result.number):
             continue
         result.ran = True
-        source, refused = sources[ANSWERS if result.part.question else lab.file]
-        if refused:
-            result.miss = Miss(refused[0], refused[1:])
+        source, errors = sources[ANSWERS if result.part.question else lab.file]
+        if errors:
+            result.miss = Miss(errors[0], errors[1:])
         elif result.part.question:
             _check_answers(lab, result, source, task, task.own_seed if seed is None else seed)
         else:
@@ -95,7 +95,7 @@ def check(
 
 
 def read_source(path: Path) -> tuple[Source, list[str]]:
-    """Return what was handed in, and what of it no protocol may have."""
+    """Return a submitted file and its errors: unreadable, invalid syntax, or forbidden code."""
     if not path.is_file():
         return Source(path.name, ""), [f"there is no {path.name}"]
     try:
@@ -114,45 +114,45 @@ def read_source(path: Path) -> tuple[Source, list[str]]:
     except (SyntaxError, ValueError) as error:
         line = getattr(error, "lineno", None)
         return source, [f"{path.name}, line {line}: {getattr(error, 'msg', error)}"]
-    return source, [f"{path.name}, line {line}: {words}" for line, words in _foreign(tree)]
+    return source, [f"{path.name}, line {line}: {message}" for line, message in _foreign(tree)]
 
 
 def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
-    """Yield what would reach other replicas or this machine, with its line."""
+    """Yield (line, message) for code that could access other replicas or the host machine."""
     imported = set()
     for node in ast.walk(tree):
         match node:
             case ast.Import(names=names):
-                modules = [each.name for each in names]
+                modules = [alias.name for alias in names]
             case ast.ImportFrom(module=module, names=names):
                 modules = [module or "."]
             case _:
                 continue
-        imported |= {(each.asname or each.name).partition(".")[0] for each in names}
+        imported |= {(alias.asname or alias.name).partition(".")[0] for alias in names}
         for module in modules:
             if module not in IMPORTS and module.partition(".")[0] not in IMPORTS:
-                words = "time, chance, messages and disk come from self"
-                yield node.lineno, f"import {module} is not allowed: {words}"
+                explanation = "time, chance, messages and disk come from self"
+                yield node.lineno, f"import {module} is not allowed: {explanation}"
     for node in ast.walk(tree):
         if isinstance(node, ast.Attribute | ast.Subscript) and isinstance(node.ctx, ast.Store):
             root: ast.expr = node
             while isinstance(root, ast.Attribute | ast.Subscript):
                 root = root.value
             if isinstance(root, ast.Name) and root.id in imported:
-                words = "replicas share nothing: what one knows belongs to self"
-                yield node.lineno, f"{ast.unparse(node)} = ... is not allowed: {words}"
+                explanation = "replicas share nothing: what one knows belongs to self"
+                yield node.lineno, f"{ast.unparse(node)} = ... is not allowed: {explanation}"
 
 
 def _check_answers(lab: Lab, result: Result, source: Source, task: Task, seed: int) -> None:
     answers, result.seed = tomllib.loads(source.text), seed
-    said = [
-        words
+    errors = [
+        error
         for question in result.part.question
         if question.since <= task.format
-        and (words := wrong(question, answers, lab.folder, seed, task.format))
+        and (error := wrong(question, answers, lab.folder, seed, task.format))
     ]
-    if said:
-        result.miss = Miss(said[0], said[1:])
+    if errors:
+        result.miss = Miss(errors[0], errors[1:])
     else:
         result.score = result.part.points
 
@@ -164,7 +164,7 @@ def _check_part(lab: Lab, result: Result, source: Source, seeds: Sequence[int]) 
         if result.miss is not None:
             result.seed = seed
             break
-    # Of a run without an end nobody knows what went wrong first. A few messages may show it.
+    # A run that timed out does not show the root cause. A short script may reveal it.
     if part.script and (result.miss is None or result.miss.words == OUT_OF_TIME):
         miss = _play(lab, part, source)
         if miss is not None and (result.miss is None or miss.words != OUT_OF_TIME):
@@ -177,19 +177,19 @@ def _simulate(lab: Lab, part: Part, source: Source, seed: int) -> Miss | None:
     tables = scenario_tables(lab, part, source.module, seed)
     starter = starter_of(lab)
     plan = read_plan(tables, part, source, starter)
-    with sandbox(submission.run_seed, source, lab.side, tables, seed) as there:
+    with sandbox(submission.run_seed, source, lab.side, tables, seed) as process:
         try:
-            ran = there.hear(Ran)
+            ran = process.hear(Ran)
         except Failed as error:
             return Miss(str(error))
     if ran.history is None:
         return Miss(ran.error, printed=ran.printed)
-    # What the submission promises is the lab's business, and not its own.
+    # The lab defines the guarantees to check, whatever the submission declares.
     choice = plan.backends[starter.family]
     ran.history.promises = starter.promises(choice.settings, len(plan.nodes))
     if ran.history.operations and not _is_of(plan, ran.history):
-        words = "the run is not the one that its seed gives: the code has changed what happened"
-        return Miss(words, forged=ran.history)
+        message = "the run is not the one that its seed gives: the code has changed what happened"
+        return Miss(message, forged=ran.history)
     rules = functions(lab.folder / part.rule) if part.rule else []
     miss = judge(plan, part, lab.side, ran.history, rules)
     if miss is None:
@@ -214,7 +214,7 @@ def scenario_tables(lab: Lab, part: Part, module: str, seed: int) -> dict[str, A
 
 
 def read_plan(tables: Mapping[str, Any], part: Part, source: Source, starter: Backend) -> Plan:
-    """Return the plan as the student's backend gets it, without importing that."""
+    """Return the plan that the student's backend runs, without importing the submission."""
 
     def find(name: str) -> Backend:
         return starter if name == f"{source.module}:backend" else load_backend(name)
@@ -226,28 +226,31 @@ def read_plan(tables: Mapping[str, Any], part: Part, source: Source, starter: Ba
 def _is_of(plan: Plan, history: History) -> bool:
     """Return whether the clients of a history did what the plan says, and nothing else.
 
-    A client leaves much undone only if it still waited for an answer when the load ended. What it
-    wrote may follow from what it had read: that is left out.
+    A client may skip more than half of its operations only if it was still waiting for a response
+    when the load ended, or the run had problems. Written values may depend on earlier reads, so
+    they are not compared.
     """
-    done = defaultdict(list)
-    for each in history.operations:
-        if each.phase is not Phase.FINAL:
-            done[each.client].append(each)
+    by_client = defaultdict(list)
+    for op in history.operations:
+        if op.phase is not Phase.FINAL:
+            by_client[op.client].append(op)
     for client in plan.clients:
-        planned = Counter((each.kind, each.key) for each in plan.operations(client.name))
-        own = done.pop(client.name, [])
-        if not Counter((each.kind, each.key) for each in own) <= planned:
+        planned = Counter((op.kind, op.key) for op in plan.operations(client.name))
+        own = by_client.pop(client.name, [])
+        if not Counter((op.kind, op.key) for op in own) <= planned:
             return False
-        waited = any((each.complete_ns or sys.maxsize) >= history.load_end_ns for each in own)
+        waited = any((op.complete_ns or sys.maxsize) >= history.load_end_ns for op in own)
         if 2 * len(own) < planned.total() and not (waited or history.problems):
             return False
-    return not done
+    return not by_client
 
 
 def _play(lab: Lab, part: Part, source: Source) -> Miss | None:
     starter = load_file(lab.starter)
-    with sandbox(submission.play, source, MEMBERS) as there:
-        misses = (_play_case(there, case, starter) for case in functions(lab.folder / part.script))
+    with sandbox(submission.play, source, MEMBERS) as process:
+        misses = (
+            _play_case(process, case, starter) for case in functions(lab.folder / part.script)
+        )
         return next(filter(None, misses), None)
 
 
@@ -260,29 +263,29 @@ def _play_case(there: Sandbox, case: Case, starter: ModuleType) -> Miss | None:
         hint = " ".join((case.__doc__ or "").split())
         return Miss(str(error), hint=hint, printed=node.printed, played=node.played)
     except (LookupError, ValueError, AttributeError, StopIteration):
-        # The case goes on from a message that did not come.
-        words = case.__name__.replace("_", " ")
-        said = f"{words}: n1 did not send what this is checked by"
-        return Miss(said, played=node.played)
+        # The test case depends on a message that the replica did not send.
+        title = case.__name__.replace("_", " ")
+        message = f"{title}: n1 did not send what this is checked by"
+        return Miss(message, played=node.played)
     return None
 
 
 def functions(path: Path) -> list[Callable[..., None]]:
     """Return the functions of a rule or a script, in order."""
     module = load_file(path)
-    found = [each for name, each in vars(module).items() if not name.startswith("_")]
-    return [each for each in found if isfunction(each) and each.__module__ == module.__name__]
+    public = [value for name, value in vars(module).items() if not name.startswith("_")]
+    return [value for value in public if isfunction(value) and value.__module__ == module.__name__]
 
 
 def starter_of(lab: Lab) -> Backend:
-    """Return what a student begins with."""
+    """Return the backend of the lab's starter code."""
     backend = load_file(lab.starter).backend
     assert isinstance(backend, Backend), f"{lab.starter} has no backend"
     return backend
 
 
 def load_file(path: Path) -> ModuleType:
-    """Import a file of ours by its path."""
+    """Import a trusted file of the course by its path."""
     spec = spec_from_file_location(f"{path.parent.name}/{path.stem}", path)
     assert spec is not None, f"{path} is a Python file"
     assert spec.loader is not None, f"{path} is a Python file"
@@ -292,38 +295,38 @@ def load_file(path: Path) -> ModuleType:
 
 
 def points(results: Sequence[Result]) -> tuple[int, int]:
-    """Return the points, and how many there are."""
-    return sum(each.score for each in results), sum(each.part.points for each in results)
+    """Return the points scored and the maximum points."""
+    return sum(result.score for result in results), sum(result.part.points for result in results)
 
 
 def reason(result: Result) -> Iterator[str]:
-    """Yield why a part has no points, and how to go on."""
+    """Yield the reasons why a part scored no points, and a hint."""
     if result.miss is None:
         if not result.ran:
             yield result.untested or "not tried yet"
         return
     yield result.miss.words
     yield from result.miss.causes
-    has_one_for_all = result.part.question or result.miss.played
-    hint = result.miss.proved or result.miss.hint or (result.part.hint if has_one_for_all else "")
+    uses_part_hint = result.part.question or result.miss.played
+    hint = result.miss.proved or result.miss.hint or (result.part.hint if uses_part_hint else "")
     if hint and not _LINE_OF_CODE.search(result.miss.words):
         yield f"Hint: {hint}"
 
 
 def write_results(path: Path, results: Sequence[Result]) -> None:
-    """Write what Gradescope reads; a reader sees the old file or the new one."""
+    """Atomically write the results in Gradescope's format."""
     tests = [
         {
-            "number": str(each.number),
-            "name": each.part.name,
-            "score": each.score,
-            "max_score": each.part.points,
-            "status": "passed" if each.score else "failed",
-            "output": "\n".join(reason(each)),
+            "number": str(result.number),
+            "name": result.part.name,
+            "score": result.score,
+            "max_score": result.part.points,
+            "status": "passed" if result.score else "failed",
+            "output": "\n".join(reason(result)),
         }
-        for each in results
+        for result in results
     ]
     record = {"score": points(results)[0], "tests": tests, "stdout_visibility": "hidden"}
-    new = path.with_suffix(".new")
-    new.write_text(json.dumps(record, indent=2) + "\n", encoding="utf-8")
-    new.replace(path)
+    temporary = path.with_suffix(".new")
+    temporary.write_text(json.dumps(record, indent=2) + "\n", encoding="utf-8")
+    temporary.replace(path)

@@ -31,7 +31,7 @@ def earlier_range(name: str, side: SideFindings, history: History) -> tuple[floa
     if metric is not None and metric.name == "write-outage":
         gap_ns = _longest_write_gap_ns(history)
         return (gap_ns, gap_ns) if exact else (0, gap_ns + OUTAGE_TOLERANCE_NS)
-    if exact or not value:  # none or some is what the labs teach
+    if exact or not value:  # no tolerance at zero: the labs teach zero versus nonzero
         return value, value
     if is_fraction(name):
         return value - SUCCESS_RATE_TOLERANCE, min(1, value + SUCCESS_RATE_TOLERANCE)

@@ -1,4 +1,4 @@
-"""What every election keeps to, whatever order things come in: for the scripts of two labs."""
+"""Election invariants that hold under any message order, used by the scripts of two labs."""
 
 from collections.abc import Callable, Sequence
 
@@ -13,13 +13,13 @@ from replication.lab.scripted import (
 )
 from replication.replica import Record
 
-STANDS = passes(601)  # the longest time for which a follower waits in these labs
+STANDS = passes(601)  # exceeds the longest election timeout in these labs
 
 
 def one_vote_in_each_term(
     node: ScriptedNode, ask: Callable[[int], Record], leads: Callable[[int], Record]
 ) -> None:
-    """Raise AssertionError with the shortest story in which n1 votes twice, or in the past."""
+    """Raise AssertionError with the shortest trace in which n1 votes twice or in a stale term."""
     steps: Sequence[Step] = (
         tells("n2", ask(1)),
         tells("n3", ask(1)),
@@ -34,7 +34,7 @@ def one_vote_in_each_term(
 
 def _votes(moves: Sequence[Move]) -> None:
     voted: dict[int, str] = {}
-    latest = 0  # term that n1 knows of
+    latest = 0  # the highest term that n1 has seen
     for move in moves:
         for to, message in move.sent:
             term = getattr(message, "term", 0)

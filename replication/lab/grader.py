@@ -1,4 +1,4 @@
-"""The submissions of a class."""
+"""Packaging and grading of the submissions of a class."""
 
 import csv
 import hashlib
@@ -22,60 +22,60 @@ from replication.lab.handins import names, same_lock, task_of, unpack
 
 GRADES = "grades.csv"
 GRADE = "grade.json"  # of one submission
-KEY = "seeds.key"  # the hidden seeds follow from it
+KEY = "seeds.key"  # the hidden seeds are derived from it
 
 
 class Grade(msgspec.Struct, frozen=True):
-    """What one submission got. ``points`` has an entry for each part."""
+    """The grade of one submission. ``points`` has an entry for each part."""
 
     name: str
     student: str = ""
     lab: str = ""
     points: tuple[int, ...] = ()
-    words: str = ""  # the first thing that is wrong with it
-    of: str = ""  # what was graded: a submission that has changed is graded anew
-    broke: bool = False  # the grader, and not the code: nobody knows the points
-    note: str = ""  # what a lecturer may want to know of how it was handed in
+    words: str = ""  # the first error in the submission
+    of: str = ""  # digest of the graded files: a changed submission is graded again
+    broke: bool = False  # the grader failed, not the submission, so the score is unknown
+    note: str = ""  # remarks for the lecturer on how it was submitted
 
 
 def submit(folder: Path) -> tuple[Path, list[str]]:
-    """Put what is handed in into one zip beside the lab; return it and the names inside."""
+    """Zip the files to submit into the lab's directory; return the zip and the names in it."""
     task = read_task(folder)
     names = [LOCK, *find_lab(task.lab).files]
-    missing = [each for each in names if not (folder / each).is_file()]
+    missing = [name for name in names if not (folder / name).is_file()]
     if missing:
-        raise ConfigError([f"there is no {each} in {folder}" for each in missing])
+        raise ConfigError([f"there is no {name} in {folder}" for name in missing])
     path = folder / f"{task.student or 'nobody'}-{task.lab}.zip"
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
-        for each in names:
-            archive.write(folder / each, each)
+        for name in names:
+            archive.write(folder / name, name)
     return path, names
 
 
 def grade(
     submissions: Path, out: Path, course: str | None = None, workers: int | None = None
 ) -> Iterator[Grade]:
-    """Grade everything that lies in ``submissions``, and yield one after the other.
+    """Grade every submission in ``submissions``, and yield each grade when it is ready.
 
-    ``out`` keeps finished work for the next call, and the key of the hidden seeds. Whatever is in
-    one submission, the others get their points.
+    ``out`` caches finished grades for the next call and stores the key of the hidden seeds. A bad
+    submission does not affect the grading of the others.
     """
-    found = names(submissions)
-    if not found:
+    entries = names(submissions)
+    if not entries:
         raise ConfigError([f"{submissions} has no submissions, expected zips or folders"])
-    refused = {name: unpack(each, out / name) for each, name in found.items()}
-    folders = [out / name for name, words in refused.items() if not words]
+    errors = {name: unpack(path, out / name) for path, name in entries.items()}
+    folders = [out / name for name, message in errors.items() if not message]
     key = _key(out / KEY)
-    borrowed, again = same_lock(folders)
+    borrowed, duplicates = same_lock(folders)
     waiting, notes = [], {}
-    for name, words in refused.items():
-        task, guessed = (words, "") if words else task_of(out / name)
-        notes[name] = "; ".join(filter(None, (guessed, again.get(name))))
+    for name, message in errors.items():
+        task, note = (message, "") if message else task_of(out / name)
+        notes[name] = "; ".join(filter(None, (note, duplicates.get(name))))
         task = borrowed.get(name, task)
         if isinstance(task, str):
             yield Grade(name, words=task)
-        elif (done := _done(out / name, key)) is not None:
-            yield msgspec.structs.replace(done, note=notes[name])
+        elif (cached := _done(out / name, key)) is not None:
+            yield msgspec.structs.replace(cached, note=notes[name])
         else:
             waiting.append((out / name, task.of_course(course)))
     with open_workers(workers, len(waiting)) as graders:
@@ -84,9 +84,9 @@ def grade(
             try:
                 yield msgspec.structs.replace(result.result(), note=notes[folder.name])
             except Exception as error:
-                # Our mistake, whoever brought it about: it is tried again next time.
-                words = f"not graded, the grader broke: {error!r}"
-                yield Grade(folder.name, task.student, task.lab, words=words, broke=True)
+                # A bug in the grader, even if a submission triggered it; the next call retries.
+                message = f"not graded, the grader broke: {error!r}"
+                yield Grade(folder.name, task.student, task.lab, words=message, broke=True)
 
 
 def _key(path: Path) -> str:
@@ -103,21 +103,21 @@ def grade_one(folder: Path, task: Task, key: str) -> Grade:
     """Check one submission on all its seeds."""
     lab = find_lab(task.lab)
     results = check(lab, task, folder, key=key, keep=partial(write_results, folder / RESULTS))
-    for each in results:
-        if each.miss is not None and each.miss.forged is not None:
-            evidence = folder / f"forged-{each.number}-{each.seed}"
+    for result in results:
+        if result.miss is not None and result.miss.forged is not None:
+            evidence = folder / f"forged-{result.number}-{result.seed}"
             evidence.mkdir(exist_ok=True)
-            write_history(each.miss.forged, evidence)
-    words = next((line for each in results for line in reason(each)), "")
-    points = tuple(each.score for each in results)
-    found = Grade(folder.name, task.student, lab.name, points, words, _digest(folder, key))
-    new = folder / f"{GRADE}.new"
-    new.write_bytes(msgspec.json.encode(found))
-    new.replace(folder / GRADE)
-    return found
+            write_history(result.miss.forged, evidence)
+    first_error = next((line for result in results for line in reason(result)), "")
+    points = tuple(result.score for result in results)
+    record = Grade(folder.name, task.student, lab.name, points, first_error, _digest(folder, key))
+    temporary = folder / f"{GRADE}.new"
+    temporary.write_bytes(msgspec.json.encode(record))
+    temporary.replace(folder / GRADE)
+    return record
 
 
-# What a spreadsheet takes for a formula, or for a number or a date that is written otherwise.
+# Text that a spreadsheet would evaluate as a formula, or reformat as a number or a date.
 _NO_TEXT = re.compile(
     r"[=+\-@\t\r\n\uff1d\uff0b\uff0d\uff20].*|0\d+|\d{16,}|\d+e\d+|\d+([-/.:]\d+)+",
     re.IGNORECASE | re.DOTALL,
@@ -125,31 +125,31 @@ _NO_TEXT = re.compile(
 
 
 def _as_text(name: str) -> str:
-    """Return a cell that every spreadsheet takes for text: an apostrophe in front says so."""
+    """Prefix an apostrophe where needed, so that spreadsheets treat the cell as text."""
     return f"'{name}" if _NO_TEXT.fullmatch(name) else name
 
 
 def write_grades(out: Path, grades: Sequence[Grade]) -> Path:
-    """Write the table of a class. Excel knows by the byte order mark that it is UTF-8.
+    """Write the grades of a class as CSV. The byte order mark makes Excel read it as UTF-8.
 
-    All text is in quotes: LibreOffice also divides at semicolons and tabs.
+    All text is quoted, because LibreOffice also splits at semicolons and tabs.
     """
     path = out / GRADES
-    parts = max((len(each.points) for each in grades), default=0)
+    parts = max((len(record.points) for record in grades), default=0)
     with path.open("w", newline="", encoding="utf-8-sig") as stream:
         table = csv.writer(stream, quoting=csv.QUOTE_NONNUMERIC)
         numbers = [f"part {number}" for number in range(1, parts + 1)]
         table.writerow(["submission", "student", "lab", "points", *numbers, "why", "note"])
-        for each in grades:
-            padded = [*each.points, *[""] * (parts - len(each.points))]
-            whose = map(_as_text, (each.name, each.student, each.lab))
-            said = map(_as_text, (each.words, each.note))
-            table.writerow([*whose, sum(each.points), *padded, *said])
+        for record in grades:
+            padded = [*record.points, *[""] * (parts - len(record.points))]
+            identity = map(_as_text, (record.name, record.student, record.lab))
+            remarks = map(_as_text, (record.words, record.note))
+            table.writerow([*identity, sum(record.points), *padded, *remarks])
     return path
 
 
 def _digest(folder: Path, key: str) -> str:
-    """Return what tells a submission from one that has changed since."""
+    """Return a hash of the submission and ``key``, to detect changes since it was graded."""
     digest = hashlib.sha256(key.encode())
     for path in sorted(folder.iterdir()):
         if path.suffix in (".py", ".toml", ".lock"):
@@ -161,12 +161,12 @@ def _done(folder: Path, key: str) -> Grade | None:
     path = folder / GRADE
     if not path.is_file():
         return None
-    found = msgspec.json.decode(path.read_bytes(), type=Grade)
-    return found if found.of == _digest(folder, key) else None
+    cached = msgspec.json.decode(path.read_bytes(), type=Grade)
+    return cached if cached.of == _digest(folder, key) else None
 
 
 ROOT = Path(__file__).resolve().parents[2]
-PARTS = ("replication", "leader", "leaderless", "scenarios")  # a wheel has the last in the first
+PARTS = ("replication", "leader", "leaderless", "scenarios")  # wheel: replication/scenarios
 SETUP = """\
 #!/usr/bin/env bash
 set -e
@@ -187,8 +187,10 @@ cd /autograder/source
 
 def pack_autograder(path: Path, lab: Lab, course: str) -> None:
     """Write the zip for Gradescope: this package, as it is installed here, and two scripts."""
-    own = distribution("replication")
-    needed = [each for each in own.requires or [] if "extra ==" not in each]
+    package = distribution("replication")
+    needed = [
+        requirement for requirement in package.requires or [] if "extra ==" not in requirement
+    ]
     options = shlex.join(["--lab", lab.name, "--key", "key", "--course", course])
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
         _script(archive, "setup.sh", SETUP)
@@ -201,8 +203,8 @@ def pack_autograder(path: Path, lab: Lab, course: str) -> None:
                     archive.write(file, file.relative_to(ROOT))
         # Backends are found by their entry points.
         for name in ("METADATA", "entry_points.txt"):
-            folder = f"replication-{own.version}.dist-info"
-            archive.writestr(f"{folder}/{name}", own.read_text(name) or "")
+            folder = f"replication-{package.version}.dist-info"
+            archive.writestr(f"{folder}/{name}", package.read_text(name) or "")
 
 
 def _script(archive: zipfile.ZipFile, name: str, text: str) -> None:

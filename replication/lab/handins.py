@@ -1,6 +1,6 @@
-"""What students hand in: zips, folders and single files, as their tools and course pages make them.
+"""Unpacking of submissions: archives, directories and single files, from any tool or course site.
 
-Whatever it is, it gets a line in the table of grades, with what could not be read.
+Every submission gets a row in the table of grades, with the reason if it could not be read.
 """
 
 import io
@@ -37,28 +37,28 @@ File = tuple[str, bytes]  # its path within the submission
 
 
 def names(submissions: Path) -> dict[Path, str]:
-    """Return everything that lies in a folder, with the name that it has among the grades."""
-    found = [
-        each
-        for each in sorted(submissions.iterdir())
-        if not each.name.startswith(".") and each.name not in _SYSTEM
+    """Return each submission in a directory, with its name in the table of grades."""
+    paths = [
+        path
+        for path in sorted(submissions.iterdir())
+        if not path.name.startswith(".") and path.name not in _SYSTEM
     ]
     named: dict[Path, str] = {}
-    for each in found:
-        name = each.name if each.is_dir() else _bare(each.name)
+    for path in paths:
+        name = path.name if path.is_dir() else _bare(path.name)
         taken = name.casefold() in {other.casefold() for other in named.values()}
-        named[each] = each.name.replace(".", "-") if taken else name
+        named[path] = path.name.replace(".", "-") if taken else name
     return named
 
 
 def _bare(name: str) -> str:
-    """Return a file's name without its ending."""
-    ending = next((each for each in ARCHIVES if name.lower().endswith(each)), "")
-    return name[: -len(ending)] if ending else PurePosixPath(name).stem
+    """Return a file name without its extension."""
+    extension = next((suffix for suffix in ARCHIVES if name.lower().endswith(suffix)), "")
+    return name[: -len(extension)] if extension else PurePosixPath(name).stem
 
 
 def unpack(submission: Path, folder: Path) -> str:
-    """Copy what labs consist of, wherever it lies; return in words why there is nothing."""
+    """Copy a submission's lab files, at any depth, into ``folder``; return an error or ""."""
     folder.mkdir(parents=True, exist_ok=True)
     for name in _wanted():
         (folder / name).unlink(missing_ok=True)
@@ -66,19 +66,19 @@ def unpack(submission: Path, folder: Path) -> str:
         files = [*_files(submission)]
     except _BROKEN:
         return f"{submission.name} is damaged: nothing can be unpacked"
-    except (RuntimeError, NotImplementedError) as error:  # a password, a rare way to compress
+    except (RuntimeError, NotImplementedError) as error:  # encrypted, or unsupported compression
         return f"{submission.name} can't be unpacked: {error}"
-    kept = False
-    # The best name comes last, and of equal ones the outermost.
+    copied = False
+    # The last match wins: prefer an exact name, then the shallowest path.
     for path, data in sorted(files, key=lambda file: (_is_exact(file[0]), -file[0].count("/"))):
         if name := _meant(path):
             (folder / name).write_bytes(data)
-            kept = True
+            copied = True
     code = [data for path, data in files if path.lower().endswith(".py")]
-    if not kept and len(code) == 1 and (lab := _lab_of_code(code[0].decode(errors="replace"))):
+    if not copied and len(code) == 1 and (lab := _lab_of_code(code[0].decode(errors="replace"))):
         (folder / lab.file).write_bytes(code[0])
-        kept = True
-    if kept:
+        copied = True
+    if copied:
         return ""
     others = ", ".join(sorted({PurePosixPath(path).name for path, _ in files})[:3])
     has = f"has only {others}" if others else "is empty"
@@ -89,13 +89,13 @@ def unpack(submission: Path, folder: Path) -> str:
 def _files(submission: Path) -> Iterator[File]:
     """Yield all small files of a submission, those in its archives too."""
     if submission.is_dir():
-        found = [each for each in submission.rglob("*") if each.is_file() and not each.is_symlink()]
+        files = [file for file in submission.rglob("*") if file.is_file() and not file.is_symlink()]
     else:
-        found = [submission]
-    for each in found:
-        if each.stat().st_size <= _bytes_max(each.name):
-            path = each.relative_to(submission.parent)
-            yield from _opened((path.as_posix(), each.read_bytes()), 0)
+        files = [submission]
+    for file in files:
+        if file.stat().st_size <= _bytes_max(file.name):
+            path = file.relative_to(submission.parent)
+            yield from _opened((path.as_posix(), file.read_bytes()), 0)
 
 
 def _bytes_max(name: str) -> int:
@@ -109,9 +109,9 @@ def _opened(file: File, depth: int) -> Iterator[File]:
         yield file
     elif path.lower().endswith(".zip"):
         with zipfile.ZipFile(io.BytesIO(data)) as archive:
-            for each in archive.infolist():
-                if not each.is_dir() and each.file_size <= _bytes_max(each.filename):
-                    inner = (f"{path}/{each.filename}", archive.read(each))
+            for entry in archive.infolist():
+                if not entry.is_dir() and entry.file_size <= _bytes_max(entry.filename):
+                    inner = (f"{path}/{entry.filename}", archive.read(entry))
                     yield from _opened(inner, depth + 1)
     else:
         with tarfile.open(fileobj=io.BytesIO(data)) as tar:
@@ -131,14 +131,14 @@ def _is_exact(path: str) -> bool:
 
 
 def _meant(path: str) -> str:
-    """Return which file of a lab one is: "ada_quorum (1).py" is quorum.py; "" if none."""
+    """Return the lab file that ``path`` matches ("ada_quorum (1).py" is quorum.py), or ""."""
     name = PurePosixPath(path).name
-    if name.startswith("._"):  # what macOS adds to a zip
+    if name.startswith("._"):  # metadata that macOS adds to a zip
         return ""
-    for each in _wanted():
-        stem, _, ending = each.partition(".")
-        if re.fullmatch(rf"(.*[^a-z])?{stem}([ _-]*\(?\d+\)?)?\.{ending}", name, re.IGNORECASE):
-            return each
+    for wanted in _wanted():
+        stem, _, extension = wanted.partition(".")
+        if re.fullmatch(rf"(.*[^a-z])?{stem}([ _-]*\(?\d+\)?)?\.{extension}", name, re.IGNORECASE):
+            return wanted
     return ""
 
 
@@ -147,21 +147,21 @@ def _lab_of_code(text: str) -> Lab | None:
     classes = {*_CLASS.findall(text)}
     for lab in all_labs():
         if not lab.is_experiment:
-            begun = {*_CLASS.findall(lab.starter.read_text(encoding="utf-8"))}
-            if begun <= classes:
+            starter_classes = {*_CLASS.findall(lab.starter.read_text(encoding="utf-8"))}
+            if starter_classes <= classes:
                 return lab
     return None
 
 
 def _lab_of_files(folder: Path) -> Lab | None:
-    """Return the lab whose files lie in a folder, None if that is not clear."""
-    there = [each for each in all_labs() if (folder / each.file).is_file()]
-    if len(there) > 1 and all(each.is_experiment for each in there):
+    """Return the lab whose files are in a directory, or None unless exactly one matches."""
+    labs = [lab for lab in all_labs() if (folder / lab.file).is_file()]
+    if len(labs) > 1 and all(lab.is_experiment for lab in labs):
         answers = read_toml(folder / ANSWERS).keys()
-        there = [each for each in there if answers & _asked(each)]
-    coded = [each for each in there if not each.is_experiment]
-    found = coded or there
-    return found[0] if len(found) == 1 else None
+        labs = [lab for lab in labs if answers & _asked(lab)]
+    coding_labs = [lab for lab in labs if not lab.is_experiment]
+    matches = coding_labs or labs
+    return matches[0] if len(matches) == 1 else None
 
 
 def _asked(lab: Lab) -> set[str]:
@@ -169,12 +169,14 @@ def _asked(lab: Lab) -> set[str]:
 
 
 def task_of(folder: Path) -> tuple[Task | str, str]:
-    """Return whose lab it is, or in words why nobody can tell; and what a lecturer should know."""
+    """Return a submission's assignment, or an error message, and a note for the lecturer."""
     try:
         if (task := find_task(folder)) is None:
             if (lab := _lab_of_files(folder)) is None:
-                words = f"there is no {LOCK} in it, and its files are those of no lab or of several"
-                return words, ""
+                message = (
+                    f"there is no {LOCK} in it, and its files are those of no lab or of several"
+                )
+                return message, ""
             task = Task(lab.name, folder.name, format=1)
         asks = ANSWERS in find_lab(task.lab).files
     except ConfigError as error:
@@ -190,26 +192,26 @@ def task_of(folder: Path) -> tuple[Task | str, str]:
 
 
 def same_lock(folders: Sequence[Path]) -> tuple[dict[str, str], dict[str, str]]:
-    """Return what is wrong with hand-ins that have the ``lab.lock`` of another student.
+    """Return errors for submissions with another student's ``lab.lock``, and notes on duplicates.
 
-    Where several have the same, it belongs to those that are named after its student. The second
-    table names the others of a student who has handed in more than once.
+    If several submissions have the same lock, it belongs to those named after its student. The
+    second mapping names the other submissions of a student who submitted more than once.
     """
     holders: dict[Task, list[str]] = {}
     for folder in folders:
         task, _ = task_of(folder)
         if isinstance(task, Task) and task.student:
             holders.setdefault(task, []).append(folder.name)
-    borrowed, again = {}, {}
+    borrowed, duplicates = {}, {}
     for task, named in holders.items():
-        own = [each for each in named if _letters(task.student) in _letters(each)] or named
-        for each in named:
-            if each not in own:
-                borrowed[each] = f"its {LOCK} is that of {task.student}, who hands in as well"
+        own = [name for name in named if _letters(task.student) in _letters(name)] or named
+        for name in named:
+            if name not in own:
+                borrowed[name] = f"its {LOCK} is that of {task.student}, who hands in as well"
             elif len(own) > 1:
-                others = ", ".join(other for other in own if other != each)
-                again[each] = f"handed in more than once: see also {others}"
-    return borrowed, again
+                others = ", ".join(other for other in own if other != name)
+                duplicates[name] = f"handed in more than once: see also {others}"
+    return borrowed, duplicates
 
 
 def _letters(name: str) -> str:

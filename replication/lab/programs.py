@@ -1,4 +1,4 @@
-"""Programs in other languages, checked by those parts of a lab that run a whole cluster."""
+"""Checking of programs in other languages, with the lab parts that run a whole cluster."""
 
 from collections.abc import Callable, Iterator, Sequence
 from dataclasses import replace
@@ -33,7 +33,7 @@ def check_program(
 ) -> list[Result]:
     """Check a program as ``replication.lab.checker.check`` does a protocol in Python.
 
-    What can't be checked gives no points, and its result says why.
+    A part that cannot check a program awards no points, and its result gives the reason.
     """
     if lab.is_experiment:
         raise ConfigError([f"{lab.name} asks for predictions: it has no work for a program"])
@@ -44,11 +44,11 @@ def check_program(
             continue
         result.ran = True
         seeds = task.seeds(result.number, result.part) if seed is None else [seed]
-        for each in seeds:
-            tell(f"{result.part.name}: seed {each}, in real time")
-            result.miss = _run(lab, result.part, program, each)
+        for part_seed in seeds:
+            tell(f"{result.part.name}: seed {part_seed}, in real time")
+            result.miss = _run(lab, result.part, program, part_seed)
             if result.miss is not None:
-                result.seed = each
+                result.seed = part_seed
                 break
         else:
             result.score = result.part.points
@@ -77,10 +77,10 @@ def _run(lab: Lab, part: Part, program: Path, seed: int) -> Miss | None:
         printed = "\n".join(_printed(Path(folder) / side, plan.nodes))
     if history.interrupted:
         raise KeyboardInterrupt
-    # What is promised is the lab's business. A program may pass requests on.
+    # The lab defines the guarantees to check. A program may forward requests.
     promises = starter.promises(starter.settings_type(), len(plan.nodes))
     history.promises = replace(promises, forwards=True)
-    # What is fast enough on a busy machine is so on a quiet one.
+    # Ignore machine load: a program that is fast enough on a busy machine is so on an idle one.
     busy, history.machine = history.machine.too_busy, MachineReport()
     miss = judge(plan, part, lab.side, history, ())
     if miss is None:
@@ -91,8 +91,8 @@ def _run(lab: Lab, part: Part, program: Path, seed: int) -> Miss | None:
 
 
 def _printed(folder: Path, nodes: Sequence[str]) -> Iterator[str]:
-    """Yield the last of what each replica has said on its standard error."""
+    """Yield the tail of each replica's standard error."""
     for node in nodes:
         log = folder / node / "node.log"
-        said = log.read_text(errors="replace") if log.exists() else ""
-        yield from (f"{node}: {line}" for line in said[-PRINTED_MAX // len(nodes) :].splitlines())
+        output = log.read_text(errors="replace") if log.exists() else ""
+        yield from (f"{node}: {line}" for line in output[-PRINTED_MAX // len(nodes) :].splitlines())

@@ -1,4 +1,4 @@
-"""Why a seed did not pass, in words that lead to the mistake."""
+"""Diagnosis of a failed seed, with hints that lead the student to the bug."""
 
 from collections.abc import Callable, Sequence
 
@@ -25,7 +25,7 @@ ELECTED = (
     "same moment?"
 )
 RULE = "rule"
-HINTS = {  # for promises of safety, also where a part does not ask for them
+HINTS = {  # for safety guarantees, even if a part does not list them as expectations
     "durability": "On how many disks was the write when it was acknowledged?",
     "linearizability": "Who may have taken a newer write, and does the replica that answers know?",
     "freshness": "Did one of the replicas that were asked have the write?",
@@ -49,19 +49,19 @@ class Miss(msgspec.Struct, frozen=True):
     hint: str = ""
     findings: RunFindings | None = None
     history: History | None = None
-    printed: str = ""  # by the code
-    forged: History | None = None  # what the code sent instead of what happened
-    at_ns: int | None = None  # when the wrong answer came, if that was looked up
-    about: str = ""  # the check or the measure that was missed; RULE: a rule of the part
-    shared: bool = False  # the words are about what no replica may share
-    played: Sequence[Sequence[object]] = ()  # by a script: what happened to n1
-    proved: str = ""  # a hint that the wrong answer gives by itself; it goes before the other
+    printed: str = ""  # output of the submission
+    forged: History | None = None  # a history that the submission tampered with
+    at_ns: int | None = None  # time of the incorrect response, if it was determined
+    about: str = ""  # the check or metric that failed; RULE: a rule of the part
+    shared: bool = False  # the message is about state shared between replicas
+    played: Sequence[Sequence[object]] = ()  # the steps that a script applied to n1
+    proved: str = ""  # a hint derived from the incorrect response; takes precedence over ``hint``
 
 
 def judge(
     plan: Plan, part: Part, side: str, history: History, rules: Sequence[Rule]
 ) -> Miss | None:
-    """Return what the history of one seed lacks, None if it has met every expectation and rule."""
+    """Return why the history of one seed fails, or None if it meets every expectation and rule."""
     broken = breaks(rules, history)
     if not (broken or plan.expectations or history.problems):
         return None
@@ -76,16 +76,18 @@ def judge(
         expectations=plan.expectations,
         measures=plan.measures,
     )
-    found = analyse_run(header, {side: history})
+    findings = analyse_run(header, {side: history})
     if broken:
-        return Miss(broken, (), part.hint, found, history, about=RULE)
+        return Miss(broken, (), part.hint, findings, history, about=RULE)
     if history.problems:
-        return Miss(history.problems[0], (), _unserved(history), found, history)
-    missed = [each for each in found.expectations if each.verdict is not Verdict.VALID]
+        return Miss(history.problems[0], (), _unserved(history), findings, history)
+    missed = [result for result in findings.expectations if result.verdict is not Verdict.VALID]
     if not missed:
         return None
     return msgspec.structs.replace(
-        _reason(plan, part, found.sides[side], missed, history), findings=found, history=history
+        _reason(plan, part, findings.sides[side], missed, history),
+        findings=findings,
+        history=history,
     )
 
 
@@ -93,12 +95,12 @@ def _unserved(history: History) -> str:
     """Return the hint for a cluster that does not serve, "" for any other problem."""
     if "does not serve" not in history.problems[0]:
         return ""
-    roles = {each.node: each.fields["role"] for each in history.events if "role" in each.fields}
+    roles = {event.node: event.fields["role"] for event in history.events if "role" in event.fields}
     return SERVING if "leader" in roles.values() else ELECTED
 
 
 def breaks(rules: Sequence[Rule], history: History) -> str:
-    """Return what a history breaks of the rules of a part, "" if nothing."""
+    """Return the message of the first rule that a history violates, or "" if there is none."""
     for rule in rules:
         try:
             rule(history)
@@ -114,13 +116,15 @@ def _reason(
     missed: Sequence[ExpectationResult],
     history: History,
 ) -> Miss:
-    """Return the gravest thing that is wrong: a broken promise, then a measure, then a doubt.
+    """Return the worst failure: a violated guarantee, then a metric, then an unknown verdict.
 
-    A promise counts though the part did not ask for it: it says more than the measure that it
-    spoiled.
+    A violated guarantee counts even if the part does not list it, because it explains more than the
+    metric that it affected.
     """
-    about = {each.place: each.check or each.measure or "" for each in plan.expectations}
-    names = [about[each.place] for each in missed]
+    subjects = {
+        expected.place: expected.check or expected.measure or "" for expected in plan.expectations
+    }
+    names = [subjects[result.place] for result in missed]
     broken = [
         name
         for name in dict.fromkeys([*names, *HINTS])
@@ -138,35 +142,33 @@ def _reason(
             about=broken[0],
             proved=proved(history, witness),
         )
-    first = min(missed, key=lambda each: each.verdict is Verdict.UNKNOWN)
-    words = f"expected: {first.words}; observed: {first.observed}"
-    name = about[first.place]
-    return Miss(words, (), _hint(part, plan, name), about=name)
+    first = min(missed, key=lambda result: result.verdict is Verdict.UNKNOWN)
+    message = f"expected: {first.words}; observed: {first.observed}"
+    name = subjects[first.place]
+    return Miss(message, (), _hint(part, plan, name), about=name)
 
 
 def proved(history: History, witness: Witness) -> str:
-    """Return the hint that a wrong read gives by itself, "" if it has none."""
+    """Return the hint that follows from an incorrect read alone, or "" if there is none."""
     proof = proof_of(history, witness)
     if not proof or proof[-1].kind.is_write:
         return ""
     *before, read = proof
-    found = {each.write_id for each in read.live}
-    for write in (each for each in before if each.write_id in found):
+    returned = {version.write_id for version in read.live}
+    for write in (op for op in before if op.write_id in returned):
         if write.key != read.key:
             return ANOTHER_KEY
         if write.outcome is Outcome.FAIL:
             return REFUSED
-    newer = [
-        each for each in before if not found & {each.write_id, *(v.write_id for v in each.live)}
-    ]
-    if read.phase is Phase.FINAL:  # the write is lost: the part says what an acknowledgement needs
+    newer = [op for op in before if not returned & {op.write_id, *(v.write_id for v in op.live)}]
+    if read.phase is Phase.FINAL:  # a lost write: the part's hint covers acknowledgements
         return ""
-    terms = [each.term for each in newer if each.term is not None]
+    terms = [op.term for op in newer if op.term is not None]
     return LACKED if read.term is not None and min(terms, default=read.term) < read.term else ""
 
 
 def _hint(part: Part, plan: Plan, name: str) -> str:
-    """Return the hint for a check or a measure; that of the part is for what the part asks for."""
-    own = {measure_path(each): text for each, text in part.hints.items()}
-    asked = {each.check or each.measure for each in plan.expectations}
+    """Return the hint for a check or metric; ``part.hint`` covers only the part's expectations."""
+    own = {measure_path(key): text for key, text in part.hints.items()}
+    asked = {expected.check or expected.measure for expected in plan.expectations}
     return own.get(measure_path(name)) or (part.hint if name in asked else HINTS.get(name, ""))

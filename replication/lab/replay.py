@@ -1,4 +1,4 @@
-"""What a script did to one replica, once more, as a trace."""
+"""Replay of a script on one replica, recorded as a trace."""
 
 from collections.abc import Sequence
 from typing import Any
@@ -11,11 +11,11 @@ from replication.wording.blame import line_of
 
 ROWS_MAX = 12  # the last ones
 CLIENT = "client"
-TOLD = " It went so: "  # the picture tells it
+TOLD = " It went so: "  # starts a message's list of steps, which the diagram replaces
 
 
 def replay(hosted: Hosted, played: Sequence[Sequence[Any]], said: str) -> Trace:
-    """Return the last steps of what was played; the last one went wrong."""
+    """Return a trace of the last steps in ``played``; the final step is the failing one."""
     return _Replay(hosted).trace(played, said.partition(TOLD)[0])
 
 
@@ -24,7 +24,7 @@ class _Replay:
         self.hosted, self.printer = hosted, Printer(data=True)
         self.rows: list[Row] = []
         self.arrows: list[Arrow] = []
-        self.idle_ms = 0  # that have passed until now, and nothing happened
+        self.idle_ms = 0  # length of the current run of waits without any effect
 
     def trace(self, played: Sequence[Sequence[Any]], said: str) -> Trace:
         self.hosted.begin()
@@ -38,14 +38,16 @@ class _Replay:
         for arrow in self.arrows:
             if arrow.since == len(self.rows) - 1:
                 arrow.kind = "wrong"
-        names = {name for each in self.arrows for name in (each.sender, each.receiver)} | {self.me}
+        names = {name for arrow in self.arrows for name in (arrow.sender, arrow.receiver)} | {
+            self.me
+        }
         return Trace(
             said,
             said,
             [],
             None,
             [CLIENT] if CLIENT in names else [],
-            [each for each in self.hosted.core.replica.members if each in names],
+            [member for member in self.hosted.core.replica.members if member in names],
             self.rows,
             self.arrows,
             [],
@@ -53,25 +55,25 @@ class _Replay:
         )
 
     def _step(self, step: str, arguments: Sequence[Any]) -> bool:
-        """Do a step and note it; return False if the code raised."""
+        """Execute and record a step; return False if the submission raised an exception."""
         if step == "wait" and self.idle_ms:
             self.rows.pop()
         row, printer = Row(0, self.me, ""), self.printer
         self._given(step, arguments, row, len(self.rows))
         self.rows.append(row)
         before = {} if step == "start" else printer.parts(self.hosted.core.replica)
-        did, raised = Did(), False
+        output, raised = Did(), False
         try:
-            did = getattr(self.hosted, step)(*arguments)
+            output = getattr(self.hosted, step)(*arguments)
         except Exception as error:
             raised, row.code = True, line_of(error).strip(" ()")
             row.words += f": {type(error).__name__}"
         printer.lives.add(self.hosted.core.life)
-        it = self.hosted.core.replica
-        row.changes = differences(before, printer.parts(it))
-        row.state, row.at_ns = printer.state(it), self.hosted.ms * MILLISECOND_NS
-        self._done(did, row, len(self.rows) - 1)
-        idle = step == "wait" and not (did.sent or did.answered or row.changes)
+        replica = self.hosted.core.replica
+        row.changes = differences(before, printer.parts(replica))
+        row.state, row.at_ns = printer.state(replica), self.hosted.ms * MILLISECOND_NS
+        self._done(output, row, len(self.rows) - 1)
+        idle = step == "wait" and not (output.sent or output.answered or row.changes)
         self.idle_ms = self.idle_ms + arguments[0] if idle else 0
         return not raised
 
@@ -92,23 +94,23 @@ class _Replay:
                 row.words, row.label = f"{self.me} restarts: only its disk is left", "restarts"
 
     def _done(self, did: Did, row: Row, place: int) -> None:
-        """Add what the replica sent and answered; equal messages have one label, at the last."""
+        """Record the replica's messages and responses; a broadcast labels only its last arrow."""
         sent: dict[str, dict[str, Arrow]] = {}
         kinds = {}
         for to, packed in did.sent:
             message = self.hosted.core.decoder.decode(packed)
-            said = self.printer.text(message)
-            kinds[said] = type(message).__name__
+            text = self.printer.text(message)
+            kinds[text] = type(message).__name__
             arrow = Arrow(self.me, to, "", place, place, "answer")
-            sent.setdefault(said, {}).setdefault(to, arrow)
-        for said, arrows in sent.items():
-            [*arrows.values()][-1].words = kinds[said]
+            sent.setdefault(text, {}).setdefault(to, arrow)
+        for text, arrows in sent.items():
+            [*arrows.values()][-1].words = kinds[text]
             self.arrows += arrows.values()
-            row.content.append((f"to {', '.join(arrows)}", said))
+            row.content.append((f"to {', '.join(arrows)}", text))
         if kinds:
             row.words += f"; {self.me} sends {' and '.join(dict.fromkeys(kinds.values()))}"
         for answer in did.answered.values():
-            said = "done" if isinstance(answer, bytes) else "nothing"
-            said = answer.error if isinstance(answer, Refused) else said
-            said = repr(answer)[1:] if isinstance(answer, bytes) and answer else said
-            self.arrows.append(Arrow(self.me, CLIENT, said, place, place, "answer"))
+            text = "done" if isinstance(answer, bytes) else "nothing"
+            text = answer.error if isinstance(answer, Refused) else text
+            text = repr(answer)[1:] if isinstance(answer, bytes) and answer else text
+            self.arrows.append(Arrow(self.me, CLIENT, text, place, place, "answer"))

@@ -1,4 +1,4 @@
-"""Processes for code that nobody has read, and rare orders of messages played to one replica."""
+"""Subprocesses that run untrusted student code, for simulations and scripts."""
 
 import sys
 from collections.abc import Callable, Iterator
@@ -12,36 +12,36 @@ import msgspec
 
 from replication.errors import ReplicationError
 
-IDLE_S = 20.0  # without an answer and without any work: then no answer will come
-ANSWER_BYTES_MAX = 64 << 20  # a history has less than one
+IDLE_S = 20.0  # this long without a response and without CPU use counts as a hang
+ANSWER_BYTES_MAX = 64 << 20  # a history is under 1 MiB
 BACKENDS = ("leader.raft", "leaderless.dynamo")  # every scenario loads its other side too
 T = TypeVar("T")
 
 
 class Failed(ReplicationError):
-    """The code gave no answer; the words are for its author."""
+    """The submission gave no valid response; the message is addressed to the student."""
 
 
 class Sandbox:
-    """The way to one such process."""
+    """The connection to one sandbox process."""
 
     def __init__(self, connection: Connection, pid: int) -> None:
         self._connection = connection
         self._stat = Path(f"/proc/{pid}/stat")
 
     def tell(self, message: object) -> None:
-        """Send what the process waits for."""
+        """Send a message to the process."""
         self._connection.send_bytes(msgspec.msgpack.encode(message))
 
     def hear(self, kind: type[T]) -> T:
-        """Return its next answer; raise Failed when none comes.
+        """Return the process's next response; raise Failed if none arrives.
 
-        Its processor time is limited. Real time is not: the machine may be busy.
+        Its CPU time is limited. Wall-clock time is not, because the machine may be busy.
         """
-        worked = None
+        cpu_time = None
         while not self._connection.poll(IDLE_S):
-            before, worked = worked, self._worked()
-            if worked == before:
+            before, cpu_time = cpu_time, self._worked()
+            if cpu_time == before:
                 raise Failed("the code waits for something that never comes")
         try:
             return msgspec.msgpack.decode(self._connection.recv_bytes(ANSWER_BYTES_MAX), type=kind)
@@ -51,7 +51,7 @@ class Sandbox:
             raise Failed("the code sent something that no run leaves") from None
 
     def _worked(self) -> list[str]:
-        """Return how long the process has worked, in the units of the kernel."""
+        """Return the process's user and system CPU time, in clock ticks."""
         try:
             return self._stat.read_text().rpartition(")")[2].split()[11:13]
         except OSError:
@@ -62,8 +62,8 @@ class Sandbox:
 def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
     """Run ``work(connection, *arguments)`` in a process of its own, which ends with the block.
 
-    It is forked from a server that has imported ``work`` and knows nothing else: a fork of this
-    process would have the hidden seeds in its memory.
+    The process is forked from a fork server that has imported ``work`` and holds no grading state.
+    A fork of this process would have the hidden seeds in its memory.
     """
     if sys.platform == "linux":
         context = get_context("forkserver")

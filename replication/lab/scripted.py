@@ -1,4 +1,4 @@
-"""One replica, played by hand: what it is told, and what it does then."""
+"""Scripted tests of one replica: feed it events and observe its messages and responses."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from functools import reduce
@@ -19,7 +19,7 @@ STORIES_AT_ONCE = 50
 
 
 class Step(NamedTuple):
-    """Something that happens to n1."""
+    """An input event for replica n1."""
 
     words: str
     command: Command
@@ -46,14 +46,14 @@ def reads(number: int, key: str = "k") -> Step:
 
 
 def passes(ms: int) -> Step:
-    """Time passes, and timers run out."""
+    """Time passes, and due timers fire."""
     return Step(f"{ms} ms pass", ("wait", ms))
 
 
 class Move(NamedTuple):
-    """What n1 did in one step of a story."""
+    """The output and state of n1 after one step of a sequence."""
 
-    story: str  # all steps until here
+    story: str  # description of all steps up to and including this one
     step: Step
     sent: Sent
     answers: dict[int, Answer]  # by request, without those that were refused
@@ -62,15 +62,15 @@ class Move(NamedTuple):
 
 
 def orders(steps: Sequence[Step], most: int) -> Iterator[tuple[Step, ...]]:
-    """Yield all orders of up to so many steps, the short ones first; a step may come twice."""
+    """Yield all sequences of up to ``most`` steps, shortest first; steps may repeat."""
     for length in range(1, most + 1):
         yield from product(steps, repeat=length)
 
 
 class ScriptedNode:
-    """The replica n1 of five. Its clock goes on by 1 ms with each message, and in ``wake``.
+    """Replica n1 of five. Its clock advances by 1 ms with each message, and in ``wake``.
 
-    It is for scripts, files of functions that raise AssertionError with a sentence::
+    Used by scripts, which are files of functions that raise AssertionError with an explanation::
 
         def a_vote_survives_its_voter(node, lab):
             node.told("n2", lab.Ask(2))
@@ -78,30 +78,30 @@ class ScriptedNode:
             sent = node.told("n3", lab.Ask(2))
             assert not sent, "n1 voted for n2 in term 2, restarted, and voted for n3 in term 2"
 
-    ``lab`` is the starter: messages are made as it defines them. Names that begin with _ are
+    ``lab`` is the starter module, which defines the message types. Names that begin with _ are
     helpers. ``orders`` tries a few steps in every order.
     """
 
     def __init__(self, sandbox: Sandbox, lab: ModuleType) -> None:
         self._sandbox = sandbox
-        known = [each for each in vars(lab).values() if isinstance(each, type)]
-        records = [each for each in known if issubclass(each, Record) and each is not Record]
+        classes = [value for value in vars(lab).values() if isinstance(value, type)]
+        records = [cls for cls in classes if issubclass(cls, Record) and cls is not Record]
         self._decoder = msgspec.msgpack.Decoder(reduce(or_, records))
         self._asked = 0
-        self._before: list[Command] = []  # all steps since it began
-        self._story: list[Command] = []  # what came after them in the last story
+        self._before: list[Command] = []  # all steps since ``begin``
+        self._story: list[Command] = []  # the steps after those, in the latest sequence of ``tell``
         self.answers: dict[int, Answer] = {}  # by request
         self.values: dict[str, Value | list[Value]] = {}
         self.role = ""
-        self.printed = ""  # by the code, since it began
+        self.printed = ""  # output of the submission since ``begin``
 
     def begin(self) -> None:
-        """Forget everything, the disk too."""
+        """Reset all state, including the disk."""
         self.answers, self.printed = {}, ""
         self._do("begin")
 
     def told(self, sender: str, message: Record) -> Sent:
-        """Hand it a message of a peer; return what it sends then."""
+        """Deliver a peer's message; return the messages that the replica sends in response."""
         return self._do("receive", sender, msgspec.msgpack.encode(message))
 
     def put(self, key: str, data: bytes, after: int = 0) -> tuple[int, Sent]:
@@ -118,34 +118,36 @@ class ScriptedNode:
         return self._asked, self._do("submit", self._asked, key, None, 0)
 
     def answered(self, request: int) -> bool:
-        """Return whether a client got what it asked for. To be refused is no answer."""
+        """Return whether a request succeeded; an error response does not count."""
         return request in self.answers and not isinstance(self.answers[request], Refused)
 
     def wake(self, after_ms: int) -> Sent:
-        """Let time pass; its timers run out on their way."""
+        """Advance the clock, firing timers as they become due."""
         return self._do("wait", after_ms)
 
     def restart(self) -> Sent:
-        """End it and start it again: only its disk is left."""
+        """Crash and restart the replica; only its disk survives."""
         return self._do("start")
 
     def tell(self, stories: Iterable[Sequence[Step]]) -> Iterator[list[Move]]:
-        """Yield what it does in each story; each goes on from what has happened until now."""
-        left = iter(stories)
-        while some := [*islice(left, STORIES_AT_ONCE)]:
-            commands = [[step.command for step in story] for story in some]
-            for story, told in zip(some, self._ask("tell", self._before, commands), strict=True):
-                words = [step.words for step in story]
-                self._story = [step.command for step in story]
-                self.printed = "".join(did.printed for did in told)
+        """Yield the replica's moves for each sequence of steps, each run from the current state."""
+        remaining = iter(stories)
+        while batch := [*islice(remaining, STORIES_AT_ONCE)]:
+            commands = [[step.command for step in steps] for steps in batch]
+            for steps, outputs in zip(
+                batch, self._ask("tell", self._before, commands), strict=True
+            ):
+                labels = [step.words for step in steps]
+                self._story = [step.command for step in steps]
+                self.printed = "".join(output.printed for output in outputs)
                 yield [
-                    Move("; ".join(words[:i]), step, self._sent(did), *_shown(did))
-                    for i, (step, did) in enumerate(zip(story, told, strict=True), 1)
+                    Move("; ".join(labels[:i]), step, self._sent(output), *_shown(output))
+                    for i, (step, output) in enumerate(zip(steps, outputs, strict=True), 1)
                 ]
 
     @property
     def played(self) -> list[Command]:
-        """All that has happened to it since it began."""
+        """All steps applied to the replica since ``begin``."""
         return [*self._before, *self._story]
 
     def _ask(self, *command: object) -> list[list[Did]]:
@@ -153,20 +155,20 @@ class ScriptedNode:
         return self._hear().stories
 
     def _hear(self) -> Did:
-        did = self._sandbox.hear(Did)
-        self.printed += did.printed
-        if did.error:
-            raise Failed(did.error)
-        return did
+        output = self._sandbox.hear(Did)
+        self.printed += output.printed
+        if output.error:
+            raise Failed(output.error)
+        return output
 
     def _do(self, *command: object) -> Sent:
         self._before = [] if command[0] == "begin" else [*self._before, command]
         self._story = []
         self._sandbox.tell(command)
-        did = self._hear()
-        self.answers |= did.answered
-        self.values, self.role = did.values, did.role
-        return self._sent(did)
+        output = self._hear()
+        self.answers |= output.answered
+        self.values, self.role = output.values, output.role
+        return self._sent(output)
 
     def _sent(self, did: Did) -> Sent:
         try:
@@ -177,5 +179,7 @@ class ScriptedNode:
 
 def _shown(did: Did) -> tuple[dict[int, Answer], dict[str, Value | list[Value]], str]:
     answered = did.answered.items()
-    answers: dict[int, Answer] = {n: each for n, each in answered if not isinstance(each, Refused)}
+    answers: dict[int, Answer] = {
+        n: reply for n, reply in answered if not isinstance(reply, Refused)
+    }
     return answers, did.values, did.role

@@ -1,8 +1,7 @@
 """A student's protocol in a process of its own, for one seed or one script.
 
-Its time and its memory are limited, and it may touch neither files nor other processes. It sends
-back what happened and judges nothing: whatever the code does to this process, the verdict is made
-elsewhere.
+The process has CPU time and memory limits and may access neither files nor other processes. It only
+reports what happened. The verdict is computed in another process, out of the submission's reach.
 """
 
 import io
@@ -45,9 +44,8 @@ CPU_S = 5  # a seed takes about one
 OUT_OF_TIME = (
     f"it took more than {CPU_S} s of processor time, and others take one: do less, or less often"
 )
-BEGUN_MS = (
-    1_000  # on the clock of a script: who has forgotten when something was has 0 in its place
-)
+# A script's clock starts above 0, so that a timestamp lost in a restart (0) lies in the past.
+BEGUN_MS = 1_000
 MEMORY_BYTES = 1 << 30
 _WRITING = os.O_WRONLY | os.O_RDWR | os.O_CREAT
 _READABLE = (".py", ".pyc", ".so", "entry_points.txt", "METADATA")  # to import and find backends
@@ -63,21 +61,21 @@ class Source(msgspec.Struct, frozen=True):
 
     @property
     def module(self) -> str:
-        """What it is imported as."""
+        """The module name under which the file is imported."""
         return PurePath(self.name).stem
 
 
 class Ran(msgspec.Struct, frozen=True):
-    """What became of one seed; ``error`` says why there is no history."""
+    """The result of one seed; ``error`` says why there is no history."""
 
     history: History | None = None
     error: str = ""
-    shared: str = ""  # what the replicas would share on one machine, and can't on several
+    shared: str = ""  # error about state that replicas could share only within one process
     printed: str = ""
 
 
 class Printed(io.TextIOBase):
-    """What the code prints: the end of it, if it is long."""
+    """Buffer for the submission's output; keeps only the tail of a long output."""
 
     def __init__(self) -> None:
         self._kept = ""
@@ -89,26 +87,26 @@ class Printed(io.TextIOBase):
         return len(text)
 
     def take(self) -> str:
-        """Return it, and begin anew."""
-        kept, self._kept = self._kept[-PRINTED_MAX:], ""
-        return kept
+        """Return the buffered output and clear the buffer."""
+        output, self._kept = self._kept[-PRINTED_MAX:], ""
+        return output
 
 
 PRINTED = Printed()
 
 
 class Refused(msgspec.Struct, frozen=True):
-    """An answer that is an error, by the name of its class: "NotLeader"."""
+    """An error response, identified by its class name: "NotLeader"."""
 
     error: str
 
 
 Command = Sequence[Any]  # a method of ``Hosted``, and its arguments
-Answer = bytes | Refused | None  # what was read; b"" for a write, None for a key without a value
+Answer = bytes | Refused | None  # the value read; b"" for a write, None for a key without a value
 
 
 class Did(msgspec.Struct, frozen=True):
-    """What one replica did in one step of a script."""
+    """The output and state of one replica after one step of a script."""
 
     sent: list[tuple[str, bytes]] = []  # (to, message)
     answered: dict[int, Answer] = {}  # by request
@@ -116,7 +114,7 @@ class Did(msgspec.Struct, frozen=True):
     role: str = ""
     error: str = ""
     printed: str = ""
-    stories: "list[list[Did]]" = []  # of several stories, what it did in each step
+    stories: "list[list[Did]]" = []  # for ``Hosted.tell``: each step's output, per sequence
 
 
 def run_seed(
@@ -146,8 +144,8 @@ def play(connection: Connection, source: Source, members: Sequence[str]) -> None
         with no_step_for_ever():
             while True:
                 step, *arguments = msgspec.msgpack.decode(connection.recv_bytes())
-                did = getattr(hosted, step)(*arguments)
-                connection.send_bytes(msgspec.msgpack.encode(did))
+                output = getattr(hosted, step)(*arguments)
+                connection.send_bytes(msgspec.msgpack.encode(output))
 
     def fail(words: str) -> None:
         connection.send_bytes(msgspec.msgpack.encode(Did(error=words, printed=PRINTED.take())))
@@ -168,7 +166,7 @@ def load(source: Source) -> ModuleType:
 
 
 class _Text(InspectLoader):
-    """Loads what is in no file any more, once for each replica."""
+    """Loader that imports the submission from its in-memory text, once for each replica."""
 
     def __init__(self, source: Source) -> None:
         self._source = source
@@ -181,7 +179,7 @@ class _Text(InspectLoader):
 
 
 def _shared(source: Source, backend: seam.Backend) -> str:
-    """Return what the code wrote to although it belongs to no replica, "" if nothing."""
+    """Return an error message if the code modified state outside any replica, else ""."""
     if not isinstance(backend.create, Apart) or not (changed := backend.create.changed()):
         return ""
     name = changed[0]
@@ -194,12 +192,12 @@ def _shared(source: Source, backend: seam.Backend) -> str:
 
 
 def limited(run: Callable[[], None], fail: Callable[[str], None], seconds: int = CPU_S) -> NoReturn:
-    """Do ``run`` within all limits, or say in one line why not; this process ends with it."""
+    """Call ``run`` under all limits, pass any error to ``fail`` as one line, then exit."""
     die_with_launcher()
     signal.signal(signal.SIGINT, signal.SIG_IGN)  # the grader decides what Ctrl-C means
 
     def out_of_time(number: int, frame: FrameType | None) -> NoReturn:
-        fail(OUT_OF_TIME)  # here and now: the code may catch every error
+        fail(OUT_OF_TIME)  # report directly: the submission could catch any exception
         os._exit(0)
 
     signal.signal(signal.SIGXCPU, out_of_time)
@@ -221,7 +219,7 @@ def limited(run: Callable[[], None], fail: Callable[[str], None], seconds: int =
 
 
 def _refuse(event: str, arguments: tuple[Any, ...]) -> None:
-    """Raise at everything that a protocol has no use for. Nothing removes an audit hook."""
+    """Audit hook that rejects operations a protocol does not need. Hooks cannot be removed."""
     if event == "open":
         path, _, flags = arguments
         allowed = str(path).endswith(_READABLE) and not flags & _WRITING
@@ -233,21 +231,21 @@ def _refuse(event: str, arguments: tuple[Any, ...]) -> None:
 
 
 class Hosted:
-    """One replica with its disk, played by hand."""
+    """One replica with its disk, driven step by step by a script."""
 
     def __init__(self, backend: seam.Backend, members: tuple[str, ...]) -> None:
         self._backend, self._members = backend, members
 
     def begin(self) -> Did:
-        """Forget everything, the disk too, and start."""
+        """Reset all state, including the disk, and start the replica."""
         self._disk = Disk(DiskSettings(), Random(0))
-        self._contexts: dict[int, bytes] = {}  # of the answers, by request
+        self._contexts: dict[int, bytes] = {}  # causal context of each response, by request
         self.ms = BEGUN_MS
         self._lives = 0
         return self.start()
 
     def start(self) -> Did:
-        """Begin a life: only the disk is left of the one before."""
+        """Start or restart the replica; only the disk survives a restart."""
         self._lives += 1
         membership = seam.Membership(self._members[0], self._members)
         settings = self._backend.settings_type()
@@ -258,21 +256,21 @@ class Hosted:
         return self._did(self.core.start(self._now(), self._disk))
 
     def tell(self, before: Sequence[Command], stories: Sequence[Sequence[Command]]) -> Did:
-        """Begin anew for each story, and go on from what happened before."""
-        told = []
-        for story in stories:
+        """Run each sequence of steps from a fresh state, after replaying the steps ``before``."""
+        outputs = []
+        for steps in stories:
             self.begin()
             for step, *arguments in before:
                 getattr(self, step)(*arguments)
-            told.append([getattr(self, step)(*arguments) for step, *arguments in story])
-        return Did(stories=told)
+            outputs.append([getattr(self, step)(*arguments) for step, *arguments in steps])
+        return Did(stories=outputs)
 
     def receive(self, sender: str, message: bytes) -> Did:
-        """Take a message."""
+        """Deliver a peer's message."""
         return self._did(self.core.receive(self._now(), sender, BytesValue(value=message)))
 
     def submit(self, number: int, key: str, value: bytes | None, after: int) -> Did:
-        """Take a client's write, or its read if there is no value. It has seen answer ``after``."""
+        """Submit a write with the context of response ``after``, or a read if ``value`` is None."""
         body: seam.RequestBody = storage_pb2.GetRequest(key=key)
         if value is not None:
             write_id = storage_pb2.WriteId(client_id="c1", sequence=number)
@@ -282,7 +280,7 @@ class Hosted:
         return self._did(self.core.submit(self._now(), number, seam.Request(body, deadline_ns)))
 
     def wait(self, ms: int) -> Did:
-        """Let time pass, and timers run out on their way."""
+        """Advance the clock by ``ms``, firing timers as they become due."""
         effects: list[seam.Effect] = []
         until_ms = self.ms + ms
         while (at_ns := self.core.wake_at()) is not None and at_ns <= until_ms * MILLISECOND_NS:
@@ -296,21 +294,21 @@ class Hosted:
         return seam.Instant(self.ms * MILLISECOND_NS, self.ms * MILLISECOND_NS)
 
     def _did(self, effects: list[seam.Effect]) -> Did:
-        did = Did(printed=PRINTED.take())
-        for each in effects:
-            match each:
+        output = Did(printed=PRINTED.take())
+        for effect in effects:
+            match effect:
                 case seam.Persist():
-                    self._disk.begin_sync([each])
+                    self._disk.begin_sync([effect])
                     self._disk.end_sync()
                 case seam.Send():
-                    assert isinstance(each.message, BytesValue), "a Replica sends these"
-                    did.sent.append((each.to, each.message.value))
+                    assert isinstance(effect.message, BytesValue), "a Replica sends these"
+                    output.sent.append((effect.to, effect.message.value))
                 case seam.Reply():
-                    did.answered[each.request_id] = _answer(each.result)
-                    self._contexts[each.request_id] = getattr(each.result, "context", b"")
+                    output.answered[effect.request_id] = _answer(effect.result)
+                    self._contexts[effect.request_id] = getattr(effect.result, "context", b"")
         replica = self.core.replica
-        # A copy: it is sent when the whole story is over.
-        return msgspec.structs.replace(did, values=copy(replica.values), role=replica.role)
+        # Copy the values: the result is sent only after the whole sequence has run.
+        return msgspec.structs.replace(output, values=copy(replica.values), role=replica.role)
 
 
 def _answer(result: seam.Response | OperationError) -> Answer:

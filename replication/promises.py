@@ -72,6 +72,7 @@ class Promises:
     w: int = 0
     n_per_region: int = 0  # of the n replicas; 0: placement ignores regions
     read_level: str = ""  # default level of reads, if a setting chooses it: "lease"
+    strict_quorum: bool = False  # only a key's own replicas count, never fallback nodes
     has_leader: bool = False  # one node at a time accepts the writes of all keys
     forwards: bool = False  # followers forward writes to the leader instead of redirecting
     election: Election | None = None

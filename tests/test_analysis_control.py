@@ -71,6 +71,7 @@ def test_control_without_a_fault_is_reported(simulate):
     assert "--control has no effect" in result.stderr
 
 
+@pytest.mark.long
 def test_the_headline_over_seeds_has_the_medians_of_the_table(simulate):
     text = simulate("leader-crash", "--seeds", "1-4", "--side", "leader", "--format", "md").stdout
     [headline] = re.findall(r"unavailable for writes for (\d+ ms)", text)
@@ -86,6 +87,7 @@ def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
     assert headline.endswith("up to 7 in 1 of 3 seeds.")
 
 
+@pytest.mark.long
 def test_a_scenario_with_a_swarm_table_has_medians_on_request(simulate):
     result = simulate("transfers", "--seeds", "1-2", "--medians", "--format", "json")
     assert [run["seed"] for run in json.loads(result.stdout)] == [1, 2]

@@ -201,10 +201,10 @@ def test_simulate_draws_as_before_and_names_fuzz(scenario: str, words: tuple[str
         Path(scenario).write_text(SMALL.partition("[swarm]")[0] + SHORT)
     asked = (scenario, "--seeds", "1-2", *words, "--workers", "1")
     code, out, err = invoke("simulate", *asked, "--out", "before")
-    assert (code, err) == (
-        ExitCode.MET,
-        "this draws random scenarios: `replication fuzz` does that now\n",
-    )
+    assert code == ExitCode.MET
+    assert err.startswith("--seeds starts the fuzzer here")
+    assert "`replication fuzz`" in err
+    assert "--medians" in err
     assert (code, out, "") == invoke("fuzz", *asked, "--out", "now")
 
 
@@ -213,5 +213,5 @@ def test_other_scenarios_give_medians(scenario: str) -> None:
     calm = ("--set", "workload.arrival.think=10ms")
     code, out, err = invoke("simulate", scenario, "--seeds", "1-3", "--workers", "1", *calm)
     assert (code, err) == (ExitCode.MET, "")
-    assert re.search(r"Write latency, median +[\d.]+ ms \([\d.]+ ms to", out), out
+    assert re.search(r"Write latency, median +[\d.]+ ms .*\n +\([\d.]+ ms to", out), out
     assert len(list(Path("runs").glob("*-small-[123]"))) == 3

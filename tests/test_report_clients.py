@@ -40,7 +40,6 @@ def run(folder: Path, *overrides: str) -> RunFindings:
         [],
         [COUNTER, "workload.update.leader=put"],
         [COUNTER, "workload.update.leaderless=compare-and-set"],
-        [NO_QUORUM, "workload.route=pinned"],
     ],
 )
 def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> None:
@@ -56,8 +55,15 @@ def test_equal_clients_get_no_remark(tmp_path: Path, overrides: list[str]) -> No
     ],
 )
 def test_difference_is_named(tmp_path: Path, override: str, expected: str) -> None:
-    (remark,) = client_remarks([run(tmp_path, override)])
+    remark, *causes = client_remarks([run(tmp_path, override)])
     assert expected in remark
+    assert len(causes) == (override == NO_QUORUM)
+
+
+def test_a_strict_quorum_is_named_as_the_cause_of_failed_requests(tmp_path: Path) -> None:
+    (remark,) = client_remarks([run(tmp_path, NO_QUORUM, "workload.route=pinned")])
+    assert remark.startswith("Dynamo: ")
+    assert "a strict quorum" in remark
 
 
 def test_read_modify_write_method_appears_in_every_output(tmp_path: Path) -> None:

@@ -89,7 +89,9 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
     script.fault("kill", ["n1"], 300, 600)
     script.write("c1", "k", 400, 401)
     results_db.import_run(
-        path, "windows", replace(with_everything(), sides={"leader": analyse(script.history)})
+        path,
+        "windows",
+        replace(with_everything(), sides={"leader": analyse(script.history)}, expectations=[]),
     )
     results_db.import_run(path, "quorums", pictures_sample.partial_quorums())
     tables = names(path, "table")

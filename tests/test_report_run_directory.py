@@ -165,7 +165,7 @@ def test_findings_that_cannot_be_read_are_named(tmp_path: Path) -> None:
     with pytest.raises(ConfigError, match="did not finish"):
         run_directory.read_findings(folder)
     (folder / "findings.json").write_text('{"name": "steady"}')
-    with pytest.raises(ConfigError, match=r"findings\.json: format is None, expected 1 to 2"):
+    with pytest.raises(ConfigError, match=r"findings\.json: format is None, expected 1 to 3"):
         run_directory.read_findings(folder)
     (folder / "findings.json").write_text("{ torn")
     with pytest.raises(ConfigError, match=r"findings\.json: line 1"):

@@ -108,9 +108,8 @@ def test_overwriting_initial_data_creates_no_sibling(context: str, versions: int
 
 
 def test_writes_lost_on_the_network_are_retried() -> None:
-    history = run(
-        scenario(READ_ONLY, 'simulation.network.loss = "30%"', keys=40), Family.LEADERLESS
-    )
+    lossy = 'simulation.network.loss = "30%"\nleaderless.dynamo.retransmit = "0s"'
+    history = run(scenario(READ_ONLY, lossy, keys=40), Family.LEADERLESS)
     assert any(op.is_preload and op.outcome is not Outcome.OK for op in history.operations)
     assert len(preloaded_keys(history)) == 40
 

@@ -192,7 +192,8 @@ def test_progress_is_told_in_virtual_time() -> None:
     told: list[Progress] = []
     plan = make_plan(seconds=0.5)
     simulated = simulate(plan, Family.LEADERLESS, tell=told.append)
-    assert list(dict.fromkeys(each.stage for each in told)) == list(Stage)
+    stages = [stage for stage in Stage if stage is not Stage.PRELOADING]
+    assert list(dict.fromkeys(each.stage for each in told)) == stages
     loading = [each for each in told if each.stage is Stage.LOADING]
     assert len(loading) == 6, "at its start, and every 100 ms"
     assert all(0 <= each.elapsed_ns <= each.total_ns == 500 * MS for each in loading)

@@ -384,6 +384,7 @@ def promises(settings: DynamoSettings, members: int) -> Promises:
         n_per_region=settings.n if settings.per_region else 0,
         r=settings.r,
         w=settings.w,
+        strict_quorum=settings.quorum is not Quorum.SLOPPY,
         gossip_round_ns=settings.probe_ns if settings.detector is Detection.SWIM else 0,
     )
 

@@ -49,7 +49,7 @@ def causes(view: View) -> list[str]:
 def _strict_quorum_cause(view: View) -> str | None:
     """Explain why a leaderless store was unavailable for some keys during the faults."""
     promises, requests = view.history.promises, view.columns
-    if view.history.settings.get("quorum") != "strict":
+    if not promises.strict_quorum:
         return None
     during = [
         operation

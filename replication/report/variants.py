@@ -204,13 +204,13 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
     console.print(printed)
     console.print()
     for title, message in originals(found).items():
-        console.print(f"{title}: {message}\n")
+        console.print(Text(f"{title}: {message}\n"))
     for message in remarks(found):
-        console.print(f"{formats.sentence(message)}\n")
+        console.print(Text(f"{formats.sentence(message)}\n"))
     if message := conclusion(found):
         console.print(Text(message))
     if page is not None:
-        console.print(f"Page:  {page}", soft_wrap=True)
+        console.print(Text(f"Page:  {page}"), soft_wrap=True)
 
 
 def _range_below(cell: str, columns: int) -> str:

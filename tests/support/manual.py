@@ -29,10 +29,11 @@ import click
 from click.testing import CliRunner
 
 from replication import api
-from replication.analysis import findings
+from replication.analysis import findings, headline
 from replication.analysis.checks import CHECKS
 from replication.backends.models import models
 from replication.backends.registry import LIKE, installed_backends, load_backend
+from replication.batch.sweeps import CONTROL
 from replication.cli import main
 from replication.cluster import detached
 from replication.engines.engine import Host
@@ -90,7 +91,7 @@ ROWS = {
     "failover_report": "side, with the measures of failovers",
 }
 QUESTIONS = (
-    *("split-brain", "async-loses-writes", "leader-partition"),
+    *("split-brain", "async-loses-writes", "leader-partition", "split-writers"),
     *("concurrent-writers", "wan-three-regions", "shopping-cart"),
     *("transfers", "write-skew", "long-fork"),
 )
@@ -379,14 +380,15 @@ def first_answer() -> Iterator[str]:
 
 def answers() -> Iterator[str]:
     rows = []
-    with TemporaryDirectory() as runs:
-        for name in QUESTIONS:
-            scenario = api.load_scenario(name)
-            names = [f"{name}:{each}" for each in scenario.variants] or [name]
-            wanted = [api.Virtual(api.load_scenario(each), 1) for each in names]
-            for each, run in zip(names, api.simulate_each(wanted, Path(runs)), strict=True):
-                rows.append((f"`{each}`", run.answer))
-    return table(("scenario", "answer"), rows)
+    for name in QUESTIONS:
+        scenario = api.load_scenario(name)
+        for source in [f"{name}:{variant}" for variant in scenario.variants] or [name]:
+            overrides = [[], [CONTROL]] if scenario.plan.faults else [[]]
+            wanted = [api.Virtual(api.load_scenario(source, changes), 1) for changes in overrides]
+            run, *controls = api.simulate_each(wanted, runs=None)
+            control = controls[0].answer.removeprefix(headline.CONTROL) if controls else "no fault"
+            rows.append((f"`{source}`", run.answer, control.strip()))
+    return table(("scenario", "headline", "control run, without the faults"), rows)
 
 
 def log_column_rows() -> Iterator[str]:

@@ -33,7 +33,7 @@ def _differences(sides: Sequence[SideFindings]) -> Iterator[str]:
 
 def _causes(runs: Sequence[RunFindings]) -> Iterator[str]:
     """Yield the causes of each variant and side, from the first seed that has any."""
-    several_variants = len({run.name for run in runs}) > 1
+    several_variants = len({run.name for run in runs if not run.control}) > 1
     several_seeds = len({run.seed for run in runs}) > 1
     reported: set[tuple[str, str]] = set()
     for run in runs:

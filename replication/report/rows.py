@@ -60,6 +60,8 @@ def short(columns: Columns, asked: Sequence[str]) -> list[Row]:
         for metric in MEASURES
         if metric.subject is Subject.FAULTS and any(side.windows for side in sides)
     }
+    if any(measure(side, "baseline-conflicts") for side in sides):
+        windowed.add("siblings-left")  # these are not the fault's: there were conflicts before it
 
     def rank(metric: Measure) -> tuple[float, bool]:
         place: float = len(asked)

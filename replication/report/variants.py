@@ -286,4 +286,5 @@ def comparison(found: Sequence[RunFindings]) -> str:
         originals=originals(found),
         remarks=[formats.sentence(remark) for remark in remarks(found)],
         pictures=pictures,
+        simulated=all(side.simulated for run in found for side in run.sides.values()),
     )  # fmt: skip

@@ -13,14 +13,22 @@ from replication.report import variants
 from tests.support.shipped_runs import WITH_FAULTS, simulate
 
 RATE_MAX = 100
-# These show that a fault is tolerated, so their headline equals that of the control.
-TOLERATED = {
+NEED_THEIR_RATE = {"two-joins"}  # its anomaly is rare
+# Their headline equals that of the control: the fault is tolerated, or the anomaly needs none.
+NO_EFFECT = {
     *("add-and-remove-node", "crash-loop", "follower-crash", "lagging-follower", "late-answers"),
-    *("leave-with-hints", "one-after-another", "power-cut", "raftos-specimen", "real-pause"),
+    *(
+        "leave-with-hints",
+        "mixed-cas",
+        "one-after-another",
+        "power-cut",
+        "raftos-specimen",
+        "real-pause",
+    ),
     *("reads-from-followers", "rolling-restart", "storm", "torn-write"),
 }
 # The answers of these say that their anomalies need no fault.
-ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "reads-from-followers", "transfers"}
+ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "mixed-cas", "reads-from-followers", "transfers"}
 DAMAGING_VARIANT = {"split-brain": "fencing-off"}
 
 
@@ -31,7 +39,8 @@ def test_the_headline_survives_its_control_run(name):
     variant = DAMAGING_VARIANT.get(name) or next(iter(scenario.variants), None)
     source = f"{name}:{variant}" if variant else name
     rate = getattr(getattr(scenario.plan.workload, "arrival", None), "rate_per_s", 0)
-    run, control = simulate(source, [f"rate={RATE_MAX}/s"] * (rate > RATE_MAX), control=True)
+    slower = [f"rate={RATE_MAX}/s"] if rate > RATE_MAX and name not in NEED_THEIR_RATE else []
+    run, control = simulate(source, slower, control=True)
     [(_, headline), _] = variants.answers([run, control])
     assert run.answer
     assert not set("[]{}") & set(headline)
@@ -52,4 +61,4 @@ def test_the_headline_survives_its_control_run(name):
                 assert "The fault had no effect on" in headline
                 is_damage = metric.counts_harm and value > 0
                 assert not is_damage or name in ANOMALIES_WITHOUT_FAULTS, control.answer
-    assert affected != (name in TOLERATED), headline
+    assert affected != (name in NO_EFFECT), headline

@@ -143,6 +143,8 @@ STRIPPED = ("--set", "run.duration=5s", "--set", "run.warmup=500ms", "--set", "f
 BUSY = ("--set", "workload.arrival.rate=400/s", "--set", "workload.keys.count=8")
 # Each client at its own node, so that somebody reads from the leader that slept.
 PINNED = ("--set", "workload.route=pinned")
+# A write that follows a quorum read is never sent to a minority of its replicas.
+BLIND = ("--set", "workload.read_before_write=false")
 # A leader that does not count its followers goes on alone for as long as it is cut off.
 ALONE = (
     *("--set", "leader.raft-acknowledges-before-commit.check_quorum=false"),
@@ -173,7 +175,7 @@ ALONE = (
             "simulate",
             "split-writers",
             "broken_dynamo:acknowledges_after_one",
-            (*STRIPPED, *PINNED),
+            (*STRIPPED, *PINNED, *BLIND),
             "freshness",
             "R=2 and W=2 of N=3",
         ),

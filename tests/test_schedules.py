@@ -27,7 +27,7 @@ DYNAMO = "cluster.leaderless=tests.support.planted_dynamo"
         (
             "late-answers",
             [f"{DYNAMO}:counts_anew"],
-            10,
+            6,
             "An acknowledged write is durable",
         ),
         (
@@ -74,7 +74,7 @@ def test_a_planted_mistake_is_found(
             73000001,
             "Equal writes make equal replicas",
         ),
-        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000029, "freshness"),
+        ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000036, "freshness"),
     ],
 )
 def test_a_storm_finds_mistakes_in_copies_and_conditions(

@@ -18,12 +18,17 @@ from replication.report.summary import summarize
 BOTH = tuple(Family)
 NAMES = [scenario.name for scenario in list_scenarios()]
 WITH_FAULTS = [name for name in NAMES if load_scenario(name).plan.faults]
+ASYNCHRONOUS = [
+    "cluster.leader=primary_backup",
+    "leader.primary_backup.mode=async",
+    "leader.primary_backup.fencing=false",
+]
 # The simulator cannot run these systems, so the nearest one that it can run takes their place.
 SUBSTITUTES = {
     "cassandra-levels": ["cluster.leaderless=like:cassandra"],
-    "postgres-async-failover": ["cluster.leader=primary_backup"],
+    "postgres-async-failover": ASYNCHRONOUS,
     "raftos-specimen": ["cluster.leader=raft"],
-    "redis-loses-writes": ["cluster.leader=primary_backup"],
+    "redis-loses-writes": ASYNCHRONOUS,
 }
 
 

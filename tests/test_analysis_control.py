@@ -46,6 +46,7 @@ def test_noise_is_not_an_effect(name, value, control, expected):
     assert differs(find_measure(name), value, control) is expected
 
 
+@pytest.mark.long
 def test_the_control_run_stands_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
@@ -56,6 +57,7 @@ def test_the_control_run_stands_next_to_the_result(simulate, tmp_path):
     assert stored.stdout == result.stdout
 
 
+@pytest.mark.long
 def test_a_control_run_has_the_windows_of_the_fault_and_can_be_reproduced(simulate):
     result = simulate("leader-partition", "--control", "--side", "leader", "--format", "json")
     faulty, control = json.loads(result.stdout)

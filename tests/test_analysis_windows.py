@@ -1,5 +1,7 @@
 """Metrics before, during and after each fault, by region and by side of a partition."""
 
+import pytest
+
 from replication import api
 from replication.analysis.analyse import analyse
 from replication.analysis.measures import measure
@@ -82,6 +84,7 @@ def test_an_isolated_region_reaches_the_headline_and_the_tables(tmp_path):
     assert frankfurt[1:3] == ["100 %", "0 %"]
 
 
+@pytest.mark.long
 def test_conflicts_come_from_the_partition_when_clients_read_before_they_write():
     scenario = api.load_scenario("split-writers", ["rate=60/s"], ["leaderless"])
     [run] = api.simulate_each([api.Virtual(scenario, 1, ["leaderless"])], runs=None, workers=1)

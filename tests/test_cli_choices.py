@@ -48,6 +48,7 @@ def test_each_variant_runs_with_each_seed() -> None:
     assert [len(each.families) for each in found] == [2, 2, 1, 1, 1, 1]
 
 
+@pytest.mark.long
 def test_the_same_node_dies_with_each_value(tmp_path: Path) -> None:
     settings = ["--set", "run.duration=3s", "--set", "run.warmup=0s", "--set", "expect=[]"]
     swept = ["--set", "w=1,2", "--set", "fault[1].for=300ms", "--workers", "1"]

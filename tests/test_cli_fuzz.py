@@ -196,6 +196,7 @@ def test_simulate_refuses_what_contradicts_itself(
 
 
 @pytest.mark.parametrize("words", [(), ("--keep-going",), ("--vary", "1"), ("--shrink",)])
+@pytest.mark.long
 def test_simulate_draws_as_before_and_names_fuzz(scenario: str, words: tuple[str, ...]) -> None:
     if words:  # then the scenario needs no limits of its own
         Path(scenario).write_text(SMALL.partition("[swarm]")[0] + SHORT)

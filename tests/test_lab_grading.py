@@ -79,6 +79,7 @@ def submission_at(folder: Path, student: str, text: str | None) -> None:
         "none",
     ],
 )
+@pytest.mark.long
 def test_bad_code_ends_in_one_clear_line(text: str, words: str, tmp_path: Path) -> None:
     (tmp_path / QUORUMS.file).write_text(text)
     [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)

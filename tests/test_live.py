@@ -175,6 +175,7 @@ def test_the_past_can_be_done_differently(broken: Page) -> None:
     assert [each for each in fork.facts["leader"] if each["t"] < 890 * MS] == before
 
 
+@pytest.mark.long
 def test_an_exported_page_plays_the_same_without_scenario_files(broken: Page) -> None:
     packed = Packed.read(bytes(pack(INSTALLED)))
     away = Page(packed, seed=1, log=broken.log[:1], until=900 * MS)
@@ -196,6 +197,7 @@ def pyodide(tmp_path: Path) -> str:
     return str(folder)
 
 
+@pytest.mark.long
 def test_an_exported_site_begins_with_its_lesson(pyodide: str, tmp_path: Path) -> None:
     chosen = ["--leaderless", "like:cassandra", "--seed", "4", "--set", "primary_backup.mode=sync"]
     asked = ["async-loses-writes", *chosen, "--export", str(tmp_path / "site")]

@@ -82,6 +82,7 @@ def test_nothing_is_lost_while_nodes_come_and_go(name: str, changes: int) -> Non
     ("variant", "nodes", "push_pull", "seconds"),
     [("n3", 3, 1.5, 6), ("n5", 5, 2.4, 4), ("n50", 50, 5.7, 1)],
 )
+@pytest.mark.long
 def test_all_know_after_as_many_rounds_of_gossip_as_push_pull_takes(
     variant: str, nodes: int, push_pull: float, seconds: int
 ) -> None:

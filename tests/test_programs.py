@@ -132,6 +132,7 @@ def working_in(folder: Path) -> list[int]:
 
 
 @pytest.mark.parametrize("node", [node_of_the_manual, quorum_node])
+@pytest.mark.long
 def test_a_right_program_is_right(write: Write, node: Callable[[], str]) -> None:
     side = run(write(node()), KILL)
     assert side.problems == []
@@ -151,6 +152,7 @@ def test_a_program_is_preloaded_and_stopped(write: Write) -> None:
     assert (counts["acknowledged"], counts["lost"]) == (2, 0)
 
 
+@pytest.mark.long
 def test_a_wrong_program_is_found_wrong(write: Write) -> None:
     text = quorum_node()
     for right, wrong in (("for node in nodes", "for node in [me]"), ("len(nodes) / 2", "0")):
@@ -162,6 +164,7 @@ def test_a_wrong_program_is_found_wrong(write: Write) -> None:
 
 
 @pytest.mark.parametrize("peers", ["peers", "[]"])
+@pytest.mark.long
 def test_broadcast_is_adding_to_a_set(write: Write, peers: str) -> None:
     side = run(write(GOSSIP.replace("in peers", f"in {peers}")), **SETS)
     assert side.problems == []
@@ -170,6 +173,7 @@ def test_broadcast_is_adding_to_a_set(write: Write, peers: str) -> None:
     assert bool(lost) == (peers == "[]")
 
 
+@pytest.mark.long
 def test_a_number_is_compared_and_set(write: Write) -> None:
     alone = """#!/usr/bin/env python3
 import json, sys

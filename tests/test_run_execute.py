@@ -38,6 +38,7 @@ def by_phase(history: History) -> dict[Phase, Counter[Outcome]]:
     return found
 
 
+@pytest.mark.long
 def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) -> None:
     told: list[Progress] = []
     the_plan = plan({"kind": "kill", "target": "leader", "at": "400ms", "for": "500ms"})
@@ -164,6 +165,7 @@ def test_a_fault_begins_when_it_is_in_force_everywhere(
     assert not inconclusive(view), "that nobody was served shows the fault"
 
 
+@pytest.mark.long
 def test_a_fault_that_nobody_could_notice_is_not_effective(tmp_path: Path) -> None:
     """Three nodes that are asked for nothing: loss on the links of an idle follower."""
     loss = {"kind": "loss", "loss": 1e-9, "target": "n1", "at": "200ms", "for": "300ms"}
@@ -198,6 +200,7 @@ def test_a_node_that_ends_unasked_breaks_the_run(tmp_path: Path) -> None:
     assert by_phase(history)[Phase.WARMUP][Outcome.OK] > 10, "what was recorded is kept"
 
 
+@pytest.mark.long
 def test_members_come_and_go_and_a_wiped_node_begins_anew(tmp_path: Path) -> None:
     """On a backend that agrees to whatever an operator asks."""
     faults: list[dict[str, Any]] = [

@@ -177,6 +177,7 @@ def test_one_more_kind_of_fault_moves_neither_workload_nor_cluster() -> None:
 
 
 @pytest.mark.parametrize("family", Family)
+@pytest.mark.long
 def test_honest_clusters_keep_their_promises(family: Family) -> None:
     results = list(swarm(SHORT, "short", product(range(1, 25), [family])))
     assert [result.seed for result in results] == [*range(1, 25)]

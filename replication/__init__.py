@@ -9,12 +9,9 @@ A scenario becomes a Plan, a Plan is executed into a History, a History is analy
 and findings are rendered into a report. Data flows only in that direction.
 """
 
-import sys
-from importlib import import_module
-from importlib.abc import Loader, MetaPathFinder
-from importlib.machinery import ModuleSpec
-from types import ModuleType
-from typing import TYPE_CHECKING, Any, Final
+from typing import TYPE_CHECKING, Any
+
+from replication import compat
 
 if TYPE_CHECKING:
     from replication.api import (
@@ -62,37 +59,4 @@ def __dir__() -> list[str]:
     return [*globals(), *__all__]
 
 
-# Old module name -> current location, so that imports written for early releases still work.
-MOVED: Final = {
-    "admission": "node.admission",
-    "amounts": "wording.amounts",
-    "clock": "node.clock",
-    "counters_and_sets": "values.counters_and_sets",
-    "events": "node.events",
-    "extras": "backends.packages",
-    "gate": "node.gate",
-    "history_files": "history.files",
-    "legs": "history.delays",
-    "models": "backends.models",
-    "operations": "node.messages",
-    "phrases": "wording.phrases",
-    "sweeps": "batch.sweeps",
-    "versions": "values.versions",
-    "workers": "batch.workers",
-}
-
-
-class _Moved(MetaPathFinder, Loader):
-    """Import hook for the names in ``MOVED``, consulted after all other finders."""
-
-    def find_spec(self, fullname: str, path: Any, target: Any = None) -> ModuleSpec | None:
-        package, _, name = fullname.rpartition(".")
-        known = package == __name__ and name in MOVED
-        return ModuleSpec(fullname, self) if known else None
-
-    def exec_module(self, module: ModuleType) -> None:
-        new = MOVED[module.__name__.rpartition(".")[2]]
-        sys.modules[module.__name__] = import_module(f"{__name__}.{new}")
-
-
-sys.meta_path.append(_Moved())
+compat.install()

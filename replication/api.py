@@ -1,10 +1,9 @@
 """The entry points that turn a scenario into a report, for the command line and for Python."""
 
 import asyncio
-import shlex
 import signal
 import time
-from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
+from collections.abc import Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from functools import partial
 from pathlib import Path
@@ -13,34 +12,34 @@ from typing import Any
 
 import uvloop
 
-from replication.advice.advise import Advice, advise
-from replication.advice.candidates import Candidate, candidates
-from replication.advice.needs import Needs
-from replication.advice.trials import CRASH, SEEDS, TRAFFIC, WELL, Trial, Trials, figure, tables
 from replication.analysis.analyse import RunHeader, analyse_run, known_checks
 from replication.analysis.findings import Finding, RunFindings
-from replication.analysis.measures import measure_problem, row
+from replication.analysis.metrics.lookup import measure_problem, row
 from replication.batch import sweeps
 from replication.batch.workers import Where, in_order, open_workers
-from replication.engines import requirements, room
+from replication.engines import run_process
+from replication.engines.install import preflight
 from replication.errors import ConfigError, ReplicationError
-from replication.exchange.reading import judge_file
+from replication.formats.loader import judge_file
 from replication.history import History
 from replication.history.files import read_history, write_history
+from replication.maelstrom.simulate import execute_beside, refuse, take_part
 from replication.plan.load import list_scenarios as list_scenarios
 from replication.plan.load import load_scenario as load_any_scenario
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario, make_plan
-from replication.plan.units import to_toml
-from replication.programs.beside import execute_beside, refuse, take_part
 from replication.protocol import Family
 from replication.report import run_directory
-from replication.report.advice import page as advice_page
-from replication.retrace import retrace
-from replication.run_file import RUN_FORMAT as RUN_FORMAT
-from replication.run_file import header_of, make_folder, read_header, versions_here, write_json
+from replication.report.run_file import RUN_FORMAT as RUN_FORMAT
+from replication.report.run_file import (
+    header_of,
+    make_folder,
+    read_header,
+    versions_here,
+)
 from replication.runner.execute import Tell, execute_both
 from replication.simulation.execute import simulate_both
+from replication.trace.rerun import retrace
 
 
 def check(
@@ -106,7 +105,7 @@ def run(
     """Run one side, or both in the order of ``families``; otherwise as ``compare``."""
     plan = make_plan(scenario, seed)
     families = plan.sides(families)
-    requirements.refuse(plan, families)
+    preflight.refuse(plan, families)
     run_directory.want_room(runs)
     header = header_of(plan.on_real_nodes(), versions_here(), again, "compare")
     folder = make_folder(plan, header, runs)
@@ -253,83 +252,6 @@ def sweep(
     ]
 
 
-def decide(
-    needs: Needs,
-    runs: Path,
-    tell: Callable[[str], None],
-    *,
-    real: bool = False,
-    workers: Where = None,
-    seed: int = 1,
-) -> tuple[Advice, Path]:
-    """Measure the candidates under the workload of ``needs``; return the advice and its report.
-
-    In virtual time each trial runs with several seeds, starting at ``seed``, distributed over
-    ``workers``. On real processes each trial runs once, sequentially, on this machine.
-    """
-    folder = run_directory.create(runs, "decide", seed, time.time_ns())
-    measurer = _Measurer(needs, folder, tell, real, workers, seed)
-    trials = measurer.measure(candidates(needs), (WELL, CRASH))
-    advice = advise(needs, trials)
-    if len(needs.regions) > 1:
-        traffic_trials = measurer.measure([advice.advised], (TRAFFIC,))[advice.advised]
-        advice = replace(advice, traffic=figure(traffic_trials, TRAFFIC, "region-bytes"))
-    write_json(folder / run_directory.FINDINGS, {"verdict": "valid"})
-    return advice, run_directory.write_page(folder, advice_page(advice))
-
-
-@dataclass(frozen=True, slots=True)
-class _Measurer:
-    """Runs the trials for ``decide``, and stores the scenario of each in ``folder``."""
-
-    needs: Needs
-    folder: Path
-    tell: Callable[[str], None]
-    real: bool
-    workers: Where
-    seed: int
-
-    def measure(self, wanted: Sequence[Candidate], names: Sequence[str]) -> Trials:
-        planned = [
-            (candidate, name, self._scenario(candidate, name), seed)
-            for name in names
-            for candidate in wanted
-            for seed in range(self.seed, self.seed + (1 if self.real else SEEDS))
-        ]
-        trials: dict[Candidate, list[Trial]] = {candidate: [] for candidate in wanted}
-        for number, ((candidate, name, _, _), findings) in enumerate(
-            zip(planned, self._runs(planned), strict=True)
-        ):
-            self.tell(f"measuring: {number + 1} of {len(planned)} runs done")
-            if any(side.interrupted for side in findings.sides.values()):
-                raise KeyboardInterrupt
-            trials[candidate].append(Trial(name, findings, findings.sides[candidate.side]))
-        return trials
-
-    def _scenario(self, each: Candidate, name: str) -> Path:
-        path = self.folder / f"{name}-{each.key}.toml"
-        path.write_text(to_toml(tables(self.needs, each, name, real=self.real)), encoding="utf-8")
-        return path
-
-    def _runs(self, planned: Sequence[tuple[Candidate, str, Path, int]]) -> Iterator[RunFindings]:
-        command = "compare" if self.real else "simulate"
-        wanted = [
-            Virtual(
-                load_scenario(path),
-                seed,
-                again=shlex.join(["replication", command, str(path), "--seed", str(seed)]),
-                load_only=True,
-            )
-            for _, _, path, seed in planned
-        ]
-        if not self.real:
-            return simulate_each(wanted, self.folder, self.workers)
-        return (
-            compare(virtual.scenario, virtual.seed, self.folder, again=virtual.again)
-            for virtual in wanted
-        )
-
-
 def analyse(folder: Path) -> RunFindings:
     """Analyse a stored run again from its histories, and rewrite its reports.
 
@@ -363,11 +285,11 @@ async def _until_told_to_stop(
     for signum in (signal.SIGTERM, signal.SIGHUP):
         if signal.getsignal(signum) is not signal.SIG_IGN:
             asyncio.get_running_loop().add_signal_handler(signum, task.cancel)
-    if room.is_needed(plan, families):
-        return await room.execute_apart(folder, families, tell)
+    if run_process.is_needed(plan, families):
+        return await run_process.execute_apart(folder, families, tell)
     return await execute_both(
         plan,
-        lambda family: room.system_of(plan, family, folder),
+        lambda family: run_process.system_of(plan, family, folder),
         lambda history: write_history(history, folder / history.family),
         tell,
         families,

@@ -27,7 +27,6 @@ deadline (``Request.deadline_ns``) and answers with an error when it has passed.
 from collections.abc import Callable, Iterable, Iterator, Mapping
 from dataclasses import InitVar, dataclass, field
 from enum import StrEnum
-from importlib import import_module
 from itertools import count
 from pathlib import Path
 from random import Random
@@ -35,6 +34,7 @@ from typing import TYPE_CHECKING, Any, ClassVar, Final, Literal, Protocol, TypeA
 
 from google.protobuf.message import Message
 
+from replication.compat import old_names
 from replication.errors import OperationError
 from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
@@ -44,8 +44,6 @@ from replication.wording.amounts import setting_duration as setting_duration  # 
 
 if TYPE_CHECKING:
     from replication.backends.models import Model
-    from replication.engines.engine import Engine
-    from replication.system import OwnSystem
 
 NodeId: TypeAlias = str
 RequestId: TypeAlias = int
@@ -319,8 +317,9 @@ class Backend:
     # the backend's own ``system``.
     create: Callable[[Membership, Any, Random], Core] | None = None
     message_type: type[Message] | None = None  # of every message between cores
-    engine: "type[Engine] | None" = None
-    system: "type[OwnSystem] | None" = None
+    # The two classes are untyped here because their interfaces depend on this module.
+    engine: type[Any] | None = None  # a subclass of ``replication.engines.engine.Engine``
+    system: type[Any] | None = None  # implements ``replication.system.OwnSystem``
     program: str = ""
     hosted: bool = False  # its cores are ``HostedCore``
     fixed_members: bool = False  # no node joins, leaves or is replaced
@@ -449,8 +448,4 @@ def level_name(level: int) -> str:
 
 
 if not TYPE_CHECKING:
-
-    def __getattr__(name: str) -> Any:  # for imports written against the first releases
-        if name not in ("backend_path", "installed_backends", "load_backend"):
-            raise AttributeError(f"module {__name__!r} has no attribute {name!r}")
-        return getattr(import_module("replication.backends.registry"), name)
+    __getattr__ = old_names(__name__)

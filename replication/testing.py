@@ -20,7 +20,7 @@ from typing import TYPE_CHECKING, Any
 from replication.errors import ConfigError, ReplicationError
 
 if TYPE_CHECKING:
-    from replication.engines.kept import Kept
+    from replication.engines.service.client import Kept
 
 LEADER = "leader"
 
@@ -92,11 +92,11 @@ class Cluster:
 
     def start(self) -> None:
         """Start the cluster; return when it serves."""
-        from replication.engines import kept
+        from replication.engines.service import client
 
         if self._kept is not None:
             raise ConfigError([f"{self.system} is up already, expected no `with` around it"])
-        self._kept = kept.start(self.system, self._size, self._settings)
+        self._kept = client.start(self.system, self._size, self._settings)
         try:
             self.renew(self._load)
         except BaseException:
@@ -105,16 +105,16 @@ class Cluster:
 
     def stop(self) -> None:
         """Stop the cluster and delete its data."""
-        from replication.engines import kept
+        from replication.engines.service import client
 
         if self._kept is not None:
-            kept.stop(self._kept)
+            client.stop(self._kept)
             self._kept = None
 
     def _ask(self, do: str, *nodes: str, **more: str) -> Any:
-        from replication.engines import kept
+        from replication.engines.service import client
 
-        return kept.ask(self._up.folder, do, nodes, **more)
+        return client.ask(self._up.folder, do, nodes, **more)
 
     @property
     def _up(self) -> "Kept":

@@ -12,5 +12,6 @@ def pytest_addoption(parser: pytest.Parser) -> None:
     parser.addoption(
         "--rerecord",
         action="store_true",
-        help="record tests/transcripts anew instead of comparing with them; review the diff",
+        help="record tests/leader/raft/transcripts anew instead of comparing with them; review "
+        "the diff",
     )

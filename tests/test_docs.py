@@ -21,9 +21,9 @@ import pytest
 from replication import api
 from replication.analysis.checks import CHECKS
 from replication.cli import main
-from replication.engines.attach import attached
+from replication.engines.attach.system import attached
 from replication.plan.load import find_scenario
-from replication.plan.measures import MEASURES
+from replication.plan.metrics import MEASURES
 from replication.plan.model import DiskEffect, FaultKind, PartitionShape
 from tests.support import manual
 

@@ -14,9 +14,8 @@ from shutil import copytree
 import pytest
 from click.testing import CliRunner
 
-import replication
 from leaderless.dynamo import DynamoSettings
-from replication import api
+from replication import api, compat
 from replication.backends.registry import load_backend
 from replication.cli import main
 from replication.errors import ConfigError, CorruptStore
@@ -26,7 +25,7 @@ from replication.lab.catalogue import find_lab, read_task
 from replication.report.results_db import import_run
 from replication.report.run_directory import read_findings
 from replication.v1 import storage_pb2
-from tests.support.dynamo_cluster import SECOND, Cluster, compare_and_set
+from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_set
 
 EARLIER = Path(__file__).with_name("earlier")
 FIRST = EARLIER / "4dae28d"
@@ -231,9 +230,9 @@ def test_files_of_a_later_release_are_refused_as_such(tmp_path: Path) -> None:
 
 
 def test_modules_that_moved_are_found_at_their_old_names() -> None:
-    for old, new in replication.MOVED.items():
-        module = import_module(f"replication.{new}")
-        assert import_module(f"replication.{old}") is module
+    for old, new in compat.MODULES.items():
+        module = import_module(new)
+        assert import_module(old) is module
     namespace: dict[str, object] = {}
     exec("from replication.protocol import load_backend\nfrom replication import gate", namespace)
     assert namespace["load_backend"] is load_backend

@@ -15,8 +15,8 @@ import pytest
 
 from replication.cli import ExitCode
 from replication.cluster.process import process_state
+from tests.support.paths import ROOT
 
-ROOT = Path(__file__).resolve().parents[1]
 SHORT = (
     *("--set", "run.duration=4s", "--set", "run.warmup=500ms"),
     *("--set", "fault[1].at=1s", "--set", "fault[1].for=2s"),
@@ -75,7 +75,7 @@ def left_of(folder: Path) -> list[str]:
                 name = (entry / "comm").read_text().strip()
             except OSError:
                 continue
-            if "replication.host.zygote" in words and Path(words[-2]).is_relative_to(folder):
+            if "replication.host.fork_server" in words and Path(words[-2]).is_relative_to(folder):
                 found.append(name)
     return sorted(found)
 

@@ -14,6 +14,7 @@ from replication.analysis.analyse import verdicts
 from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError, Indefinite, InvalidRequest
+from replication.fuzz.seeds import draw_scenario
 from replication.plan.files import read_toml
 from replication.plan.load import load_scenario
 from replication.plan.scenario import make_plan
@@ -21,12 +22,12 @@ from replication.protocol import Family, Instant, Membership, Persist, Put, Repl
 from replication.protocol import Request as Submitted
 from replication.replica import MS, Record, Replica, Request, Value, make
 from replication.simulation import loop
-from replication.simulation.apart import Apart, apart, line_of_name
 from replication.simulation.execute import refuse, simulate
-from replication.swarm.seeds import draw_scenario
+from replication.simulation.isolation import Apart, apart, line_of_name
 from replication.v1 import control_pb2, storage_pb2
+from tests.support.paths import ROOT
 
-CONTRIBUTING = Path(__file__).resolve().parents[1] / "CONTRIBUTING.md"
+CONTRIBUTING = ROOT / "CONTRIBUTING.md"
 
 
 class Entry(Record):
@@ -306,7 +307,7 @@ def test_nobody_joins_a_replica(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     (tmp_path / "shares.py").write_text(SHARES)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "shares", raising=False)
-    storm = read_toml(Path(__file__).parents[1] / "scenarios/storm.toml")
+    storm = read_toml(ROOT / "scenarios/storm.toml")
     kinds: set[str] = set()
     for leaderless in ("dynamo", "shares:backend"):
         tables = {**storm, "cluster": {"leaderless": leaderless}}

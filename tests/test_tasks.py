@@ -11,16 +11,18 @@ from typing import Any
 import pytest
 
 from replication.cluster.processes import Processes
-from replication.engines import databases, processes, template
-from replication.engines.databases import Databases
+from replication.engines import system as databases
+from replication.engines import template
 from replication.engines.engine import CommandFailed, Host
-from replication.engines.network import Addresses
-from replication.engines.processes import DatabaseNode
+from replication.engines.sandbox import processes
+from replication.engines.sandbox.namespaces import Addresses
+from replication.engines.sandbox.processes import DatabaseNode
+from replication.engines.system import Databases
 from replication.protocol import Family
 from replication.runner.execute import execute
 from replication.system import Evidence, NodeFailed
 from replication.tasks import even_if_one_fails, until_one_fails
-from tests.support.short_runs import assert_nothing_left, plan
+from tests.support.harness.short_runs import assert_nothing_left, plan
 
 SLEEPS = [["sleep", "60"]]
 

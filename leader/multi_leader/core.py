@@ -8,12 +8,12 @@ from zlib import crc32
 
 from google.protobuf.message import Message
 
-from leader.multi_leader.copies import Copies
 from leader.multi_leader.home import Taken
 from leader.multi_leader.keys import UNEXPECTED, Body, Keys
 from leader.multi_leader.log import META, Log, Positions, includes, numbers, positions
 from leader.multi_leader.peers import Peer, Routes
 from leader.multi_leader.settings import MultiLeaderSettings
+from leader.multi_leader.snapshots import Copies
 from leader.v1 import multi_leader_pb2 as messages
 from replication.errors import (
     Conflict,

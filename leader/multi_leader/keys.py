@@ -3,9 +3,9 @@
 from dataclasses import dataclass
 from typing import Final, TypeAlias
 
-from leader.multi_leader.deletes import Deletes
 from leader.multi_leader.log import META, Log, numbers
 from leader.multi_leader.settings import MultiLeaderSettings
+from leader.multi_leader.tombstones import Deletes
 from leader.v1 import multi_leader_pb2 as messages
 from replication.errors import Conflict, InvalidRequest, Overloaded
 from replication.protocol import Erase, Put, Saved, Write

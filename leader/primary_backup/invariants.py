@@ -5,7 +5,7 @@
 * With lossless settings, every later primary has all acknowledged writes, and a read at a primary
   sees every write that was acknowledged before the read began.
 
-A node's decision counts once other nodes can see it (see ``replication.simulation.watching``).
+A node's decision counts once other nodes can see it (see ``replication.simulation.invariants``).
 A violation raises AssertionError.
 """
 
@@ -34,7 +34,7 @@ Token: TypeAlias = tuple[Epoch, Epoch]
 
 
 class PrimaryBackupInvariants:
-    """Checks one cluster; implements ``replication.simulation.watching.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.invariants.Watcher``."""
 
     def __init__(self, settings: PrimaryBackupSettings, nodes: Sequence[NodeId]) -> None:
         self._lossless = is_lossless(settings, len(nodes))

@@ -151,7 +151,7 @@ class _Known:
 
 
 class RaftInvariants:
-    """All properties of one cluster; fulfils ``replication.simulation.watching.Watcher``."""
+    """All properties of one cluster; fulfils ``replication.simulation.invariants.Watcher``."""
 
     def __init__(self, settings: RaftSettings, nodes: Sequence[NodeId]) -> None:
         self._default_read = settings.default_read

@@ -45,8 +45,8 @@ from typing import Protocol
 from leader.raft.log import Index
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.letters import Letters
 from leader.sharded.locks import Locked, Name, all_keys, name_of, step_of
+from leader.sharded.messaging import Letters
 from leader.v1.sharded_pb2 import Lock, RangeCommand, Transaction
 from replication.errors import NotLeader, OperationError, Overloaded
 from replication.protocol import NodeId, Reply, Request, RequestId, Response

@@ -17,15 +17,15 @@ from leader.sharded.coordinator import Coordinator
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
 from leader.sharded.handover import Handover
-from leader.sharded.letters import Letters
 from leader.sharded.locks import Locked, first_key
+from leader.sharded.maintenance import Upkeep
 from leader.sharded.members import Change, Members
+from leader.sharded.messaging import Letters
+from leader.sharded.outbox import join
 from leader.sharded.participant import Participant
 from leader.sharded.peers import Peers
-from leader.sharded.post import join
 from leader.sharded.queue import Queue
 from leader.sharded.settings import ShardedSettings
-from leader.sharded.upkeep import Upkeep
 from leader.v1 import sharded_pb2
 from leader.v1.sharded_pb2 import Transaction
 from replication.errors import (

@@ -76,7 +76,7 @@ Token: TypeAlias = list[tuple[str, RaftCore, Step]]
 
 
 class ShardedInvariants:
-    """Checks one cluster; implements ``replication.simulation.watching.Watcher``."""
+    """Checks one cluster; implements ``replication.simulation.invariants.Watcher``."""
 
     def __init__(self, settings: ShardedSettings, nodes: Sequence[NodeId]) -> None:
         self._settings = settings

@@ -5,8 +5,8 @@ from functools import partial
 
 from leader.sharded.group import Group
 from leader.sharded.groups import Groups
-from leader.sharded.letters import Letters
 from leader.sharded.locks import name_of, step_of
+from leader.sharded.messaging import Letters
 from leader.sharded.queue import Queue
 from leader.v1.sharded_pb2 import Lock, Transaction
 from replication.protocol import NodeId

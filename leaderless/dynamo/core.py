@@ -9,11 +9,11 @@ from typing import TypeAlias
 from google.protobuf.message import Message
 
 from leaderless.dynamo.anti_entropy import AntiEntropy
+from leaderless.dynamo.cleanup import Leftovers
 from leaderless.dynamo.compare_and_set import Proposers
 from leaderless.dynamo.coordinator import Coordinator, Forwarder
 from leaderless.dynamo.detector import SwimDetector, make_detector
 from leaderless.dynamo.hints import Handoff
-from leaderless.dynamo.leftovers import Leftovers
 from leaderless.dynamo.membership import Rings
 from leaderless.dynamo.merkle import MerkleForest
 from leaderless.dynamo.node import Node, Outbox

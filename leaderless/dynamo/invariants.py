@@ -47,7 +47,7 @@ Changes = list[tuple[Place, Siblings]]
 
 
 class DynamoInvariants:
-    """All checks of one cluster; implements ``replication.simulation.watching.Watcher``."""
+    """All checks of one cluster; implements ``replication.simulation.invariants.Watcher``."""
 
     def __init__(self, settings: DynamoSettings, nodes: Sequence[NodeId]) -> None:
         self._keeps_siblings = settings.versions.keeps_siblings

@@ -1,11 +1,11 @@
 """Verdicts and metrics, computed from a History alone.
 
     History ──View──┬─▶ checks/ (one file for each kind) ──▶ Finding: verdict, coverage, witness
-                    └─▶ metrics: latency, failover, ledger, upkeep ... ──▶ SideFindings
+                    └─▶ metrics/ (latency, failover, conflicts ...) ──▶ SideFindings
     {side: SideFindings} + expectations ──▶ RunFindings
 
 Begin with ``view`` (a history with its indexes), ``verdicts`` (what a check is) and any file of
-``checks``. ``words`` formats shared phrases, and ``explain`` finds the causes of a violation.
+``checks``. ``phrases`` formats shared phrases, and ``explain`` finds the causes of a violation.
 
 ``analyse`` checks one side (a system under test) or a whole run. Everything is pure: the same
 history always gives the same findings, whatever recorded it. Time and memory are bounded, and

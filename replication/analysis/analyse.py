@@ -8,9 +8,7 @@ from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 
 from replication.analysis.checks import CHECKS, convergence, keep_ladder, ladder
-from replication.analysis.clients import causes, effective_policy
 from replication.analysis.explain import explain
-from replication.analysis.failover import failovers
 from replication.analysis.findings import (
     METRIC_DEFINITIONS,
     ExpectationResult,
@@ -20,8 +18,12 @@ from replication.analysis.findings import (
     Verdict,
     combine,
 )
-from replication.analysis.headline import answer
-from replication.analysis.latency import (
+from replication.analysis.headline.template import answer
+from replication.analysis.metrics.background import gossip, handoffs, member_changes, snapshots
+from replication.analysis.metrics.clients import causes, effective_policy
+from replication.analysis.metrics.conflicts import ledger
+from replication.analysis.metrics.failover import failovers
+from replication.analysis.metrics.latency import (
     availability,
     lag_share,
     latency_points,
@@ -30,20 +32,24 @@ from replication.analysis.latency import (
     regions,
     throughput_per_s,
 )
-from replication.analysis.leadership import leadership, leases, role_periods, split_brains, standbys
-from replication.analysis.ledger import ledger
-from replication.analysis.measures import is_lower_bound, measure, written
+from replication.analysis.metrics.leadership import (
+    leadership,
+    leases,
+    role_periods,
+    split_brains,
+    standbys,
+)
+from replication.analysis.metrics.lookup import is_lower_bound, measure, written
+from replication.analysis.metrics.replication_lag import replication_lag
+from replication.analysis.metrics.staleness import pbs, staleness
+from replication.analysis.metrics.traffic import bytes_between_regions
+from replication.analysis.metrics.windows import fault_windows
 from replication.analysis.records.data import ConflictLedger, Staleness
-from replication.analysis.replication_lag import replication_lag
-from replication.analysis.staleness import pbs, staleness
-from replication.analysis.traffic import bytes_between_regions
-from replication.analysis.upkeep import gossip, handoffs, member_changes, snapshots
 from replication.analysis.verdicts import reads_show_writes, unserved
 from replication.analysis.view import View
-from replication.analysis.windows import fault_windows
 from replication.history import History, Outcome, Phase
 from replication.plan.describe import expectation_words
-from replication.plan.measures import find_measure
+from replication.plan.metrics import find_measure
 from replication.plan.model import Expectation
 
 Clock = Callable[[], float]  # seconds; only to time the checks

@@ -4,12 +4,12 @@ from collections.abc import Iterator, Sequence
 from itertools import accumulate, islice
 from typing import Any
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.findings import Verdict, Witness
-from replication.analysis.leadership import roles
-from replication.analysis.models import registers, steps_of, version_read
-from replication.analysis.records.pictures import WitnessBand, WitnessBar, WitnessPicture
-from replication.analysis.search import Budget, search
+from replication.analysis.linearizability.models import registers, steps_of, version_read
+from replication.analysis.linearizability.search import Budget, search
+from replication.analysis.metrics.leadership import roles
+from replication.analysis.records.diagrams import WitnessBand, WitnessBar, WitnessPicture
 from replication.analysis.view import View, begun
 from replication.history import Operation, OperationKind, Outcome
 
@@ -46,7 +46,7 @@ def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator
     nodes = dict.fromkeys(node for op in (last, *shown) for node in (*op.replicas, op.node))
     for window in view.faults:
         if window.meets(start_ns, end_ns):
-            effects = (words.fault_on(view, node, window) for node in nodes if node is not None)
+            effects = (phrases.fault_on(view, node, window) for node in nodes if node is not None)
             sentences = [
                 f"{effect} (fault {window.fault.number})."
                 for effect in effects
@@ -68,7 +68,7 @@ def _who_answered(view: View, last: Operation, node: str) -> Iterator[str]:
     although = ""
     # A leader elected while the operation was in flight may have been elected after the response.
     if elected is not None and elected.node != node and elected.at_ns <= last.invoke_ns:
-        at = words.moment(view, elected.at_ns)
+        at = phrases.moment(view, elected.at_ns)
         although = f", although {elected.node} had been elected in term {elected.term} at {at}"
     yield f"{node}, {turn.role} in term {term}, {action}{although}."
 
@@ -78,8 +78,8 @@ def _not_among(view: View, write: Operation, last: Operation) -> Iterator[str]:
     queried, holders = last.replicas, write.replicas
     if queried and holders and not set(holders) & set(queried) and write.complete_ns is not None:
         yield (
-            f"None of the nodes asked had acknowledged {write.write_id}; {words.listed(holders)} "
-            f"had, by {words.moment(view, write.complete_ns)}."
+            f"None of the nodes asked had acknowledged {write.write_id}; {phrases.listed(holders)} "
+            f"had, by {phrases.moment(view, write.complete_ns)}."
         )
 
 
@@ -88,7 +88,7 @@ def _events(view: View, shown: Sequence[Operation], start_ns: int) -> Iterator[s
     ids = {op.write_id for op in shown if op.write_id is not None}
     later = (event for event in view.events if event.time_ns >= start_ns)
     for event in islice((event for event in later if _names(event.fields, ids)), _EVENTS_MAX):
-        yield f"At {words.moment(view, event.time_ns)} {event.node} {words.event(event)}."
+        yield f"At {phrases.moment(view, event.time_ns)} {event.node} {phrases.event(event)}."
 
 
 def _names(value: Any, ids: set[str]) -> bool:
@@ -132,7 +132,7 @@ def _picture(view: View, shown: Sequence[Operation], last: Operation) -> Witness
             for window in view.faults
             if window.meets(start_ns, end_ns)
         ],
-        f"{words.plural(hidden, 'further operation')} not drawn" if hidden > 0 else "",
+        f"{phrases.plural(hidden, 'further operation')} not drawn" if hidden > 0 else "",
     )
 
 

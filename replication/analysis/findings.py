@@ -18,7 +18,7 @@ from replication.analysis.records.data import (
     ReplicationLag,
     Staleness,
 )
-from replication.analysis.records.pictures import WitnessPicture
+from replication.analysis.records.diagrams import WitnessPicture
 from replication.analysis.records.service import (
     Availability,
     Failover,

@@ -10,7 +10,7 @@ from typing import Any
 from replication.backends.models import models
 from replication.errors import ConfigError
 from replication.protocol import Backend, Family
-from replication.wording.blame import line_of
+from replication.wording.error_location import line_of
 
 ATTACH = "attach:"
 LIKE = "like:"
@@ -55,18 +55,18 @@ def _at(path: str) -> Any:
 def load_backend(name: str) -> Backend:
     """Return the backend registered as ``name``, or the object at ``package.module:attribute``.
 
-    ``attach:FILE`` is a running database (``replication.engines.attach``), ``like:NAME`` a model of
-    another system (``replication.backends.models``), ``node:SIDE:PATH`` a program
-    (``replication.programs``).
+    ``attach:FILE`` is a running database (``replication.engines.attach.system``), ``like:NAME`` a
+    model of another system (``replication.backends.models``), ``node:SIDE:PATH`` a program
+    (``replication.maelstrom``).
     Raises ConfigError, listing the installed backends, if there is no such backend.
     """
     if name.startswith(ATTACH):
-        attached: Callable[[str], Backend] = _at("replication.engines.attach:attached")
+        attached: Callable[[str], Backend] = _at("replication.engines.attach.system:attached")
         return attached(name.removeprefix(ATTACH))
     if name.startswith(LIKE):
         return modelled(name.removeprefix(LIKE))
     if name.startswith(PROGRAM):
-        program: Callable[[str], Backend] = _at("replication.programs.backend:program")
+        program: Callable[[str], Backend] = _at("replication.maelstrom.backend:program")
         return program(name.removeprefix(PROGRAM))
     if ":" not in name and _registered(name) not in installed_backends():
         installed = f"; installed: {', '.join(sorted(installed_backends()))}"

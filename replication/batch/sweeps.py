@@ -9,8 +9,8 @@ from collections.abc import Callable, Iterable, Iterator, Mapping, Sequence
 from dataclasses import dataclass, replace
 from itertools import product
 
-from replication.analysis.control import control_name
 from replication.analysis.findings import RunFindings
+from replication.analysis.metrics.control import control_name
 from replication.plan.faults import ALL, Role, parse_target
 from replication.plan.plan import Plan
 from replication.plan.scenario import Scenario

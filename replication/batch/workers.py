@@ -23,7 +23,7 @@ from typing import Any, TypeVar
 
 from replication.backends.packages import install_command
 from replication.errors import ConfigError, ReplicationError
-from replication.host.lifeline import die_with_launcher
+from replication.host.parent_watch import die_with_launcher
 
 AHEAD = 4  # jobs submitted ahead per worker, so that a slow job does not stall the others
 AHEAD_MIN = 8

@@ -11,7 +11,7 @@ from importlib import import_module
 
 import click
 
-from replication.cli.edge import Edge, ExitCode, write_plainly
+from replication.cli.exit_codes import Edge, ExitCode, write_plainly
 
 # The module of each command, imported when it is called: `kv get` must not wait for plotting.
 COMMANDS = {

@@ -9,11 +9,11 @@ from typing import NoReturn
 import click
 
 from replication.analysis.findings import Finding, RunFindings, SideFindings, Witness
-from replication.analysis.objects.judge import ObjectFinding
+from replication.analysis.objects.checker import ObjectFinding
 from replication.analysis.objects.levels import LEVELS
 from replication.analysis.transactions.isolation import LEVELS as ISOLATION_LEVELS
 from replication.analysis.transactions.isolation import TransactionFinding
-from replication.cli.edge import exit_code
+from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     format_option,
     initial_option,
@@ -70,14 +70,14 @@ def check_command(
     $ replication check transactions.edn --level snapshot-isolation
     Models: register, cas-register, counter, append, set, queue, fifo-queue, mutex, multi-register.
     """
-    from replication.exchange.sources import is_source
+    from replication.formats.sources import is_source
 
     if not is_source(target):
         refuse_model_of_run(model, initial)
         if level is not None:
             raise click.UsageError("--level is for history files: a run knows its promises")
         _check_run(target, runs, output)
-    from replication.exchange.reading import judge_file
+    from replication.formats.loader import judge_file
 
     finding = judge_file(Path(target), model=model, initial=initial, steps=steps, level=level)
     if output == "json":
@@ -181,7 +181,7 @@ def export_command(run: str, side: str, form: str, runs: Path) -> None:
     \b
     $ replication export latest --side leader --as edn > history.edn
     """
-    from replication.exchange.export import export
+    from replication.formats.export import export
     from replication.history.files import read_history
     from replication.report.run_directory import find_one
 
@@ -208,11 +208,11 @@ def explain_command(
     $ replication explain runs/latest 2
     $ replication explain history.edn --model cas-register --initial 0
     """
-    from replication.exchange.sources import is_source
+    from replication.formats.sources import is_source
     from replication.report.formats import readable
 
     if is_source(target):
-        from replication.exchange.reading import judge_file
+        from replication.formats.loader import judge_file
 
         finding = readable(judge_file(Path(target), model=model, initial=initial))
         explanations = [_file_story(finding, witness) for witness in finding.witnesses]
@@ -237,7 +237,7 @@ def explain_command(
 def _page(runs: Path, run: str, witness: Witness) -> Path | None:
     """Return the report of a simulated run, with the steps that led to the violation first."""
     from replication.report.run_directory import find_one, read_findings
-    from replication.retrace import retrace
+    from replication.trace.rerun import retrace
 
     folder = find_one(runs, run)
     return retrace(folder, read_findings(folder), witness)
@@ -266,7 +266,7 @@ def _violations(findings: RunFindings) -> list[tuple[str, SideFindings, Finding,
 
 
 def _run_story(name: str, side: SideFindings, finding: Finding, witness: Witness) -> Iterator[str]:
-    from replication.report import formats, witness_picture
+    from replication.report import formats, witness_chart
 
     places = [f"{name}: {side.title}", finding.title]
     if witness.key is not None:
@@ -277,18 +277,18 @@ def _run_story(name: str, side: SideFindings, finding: Finding, witness: Witness
     yield from _words(witness)
     if witness.picture is not None:
         yield ""
-        yield from witness_picture.text_lines(side, witness.picture)
+        yield from witness_chart.text_lines(side, witness.picture)
 
 
 def _file_story(finding: Finding, witness: Witness) -> Iterator[str]:
+    from replication.report import witness_chart
+
     key = "" if witness.key is None else f", key {witness.key}"
     yield finding.title + key
     yield from _words(witness)
     if witness.picture is not None:
-        from replication.report import witness_picture
-
         yield ""
-        yield from witness_picture.text_lines(None, witness.picture)
+        yield from witness_chart.text_lines(None, witness.picture)
 
 
 def _words(witness: Witness) -> Iterator[str]:

@@ -153,13 +153,13 @@ def up_command(
 def _up_database(
     backend: "Backend", name: str, nodes: int, overrides: Sequence[str], folder: Path
 ) -> None:
-    from replication.engines import by_hand
+    from replication.engines.service import commands
     from replication.plan.load import apply_overrides
 
     chosen, errors = apply_overrides({}, overrides)
     if errors:
         raise ConfigError([f"up: {problem}" for problem in errors])
-    state = by_hand.up(name, backend.name, nodes, chosen, folder)
+    state = commands.up(name, backend.name, nodes, chosen, folder)
     click.echo(f"{name} is up: {nodes} nodes")
     click.echo(f"leader  {state.url}")
     for node, address in state.endpoints.items():
@@ -265,11 +265,12 @@ async def _statuses(state: "Detached") -> "dict[str, StatusResponse]":
 
 
 async def _told_by_keeper(state: "Detached") -> "dict[str, StatusResponse]":
-    from replication.engines import by_hand
     from replication.system import NodeFailed
 
     try:
-        return await asyncio.to_thread(by_hand.statuses, state)
+        from replication.engines.service import commands
+
+        return await asyncio.to_thread(commands.statuses, state)
     except NodeFailed:  # the cluster daemon has just exited
         return {}
 

@@ -18,7 +18,7 @@ from rich.text import Text
 from replication.analysis.findings import RunFindings, combine, findings_to_json
 from replication.batch import sweeps
 from replication.batch.sweeps import Choice
-from replication.cli.edge import exit_code
+from replication.cli.exit_codes import exit_code
 from replication.cli.options import (
     CSV,
     JSON,
@@ -103,7 +103,7 @@ def run_command(side: str | None, **options: Any) -> None:
 
 def _run(command: str, families: Sequence[Family], options: dict[str, Any]) -> None:
     from replication import api
-    from replication.engines.requirements import costs, refuse
+    from replication.engines.install.preflight import costs, refuse
 
     chosen = choices(command, families, options)
     for choice in chosen:

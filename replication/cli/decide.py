@@ -46,9 +46,9 @@ def decide_command(
     """
     from rich.console import Console
 
-    from replication import api
-    from replication.advice.needs import make_needs, needs_toml, read_needs
-    from replication.report.advice import sentences
+    from replication.decide import measure
+    from replication.decide.needs import make_needs, needs_toml, read_needs
+    from replication.decide.page import sentences
 
     if real and workers is not None:
         raise click.UsageError("--real measures on this machine, one run at a time: no --workers")
@@ -59,7 +59,7 @@ def decide_command(
         needs = _ask(runs / ANSWERS)
     requirements = read_needs(needs) if needs else make_needs({}, "the defaults")
     with Console(stderr=True).status("measuring") as status:
-        advice, page = api.decide(
+        advice, page = measure.decide(
             requirements, runs, status.update, real=real, workers=workers, seed=seed
         )
     for sentence in sentences(advice):
@@ -72,7 +72,7 @@ def _ask(kept: Path) -> Path:
 
     The file is updated after each answer, and supplies the defaults of the next call.
     """
-    from replication.advice.needs import QUESTIONS, understood
+    from replication.decide.needs import QUESTIONS, understood
     from replication.plan.files import read_toml
     from replication.plan.reference import Key
     from replication.plan.units import to_toml

@@ -94,9 +94,9 @@ def _add(name: str, words: str, *, of_nodes: bool) -> None:
 
         state = find_cluster(runs, cluster)
         if state.url:
-            from replication.engines import by_hand
+            from replication.engines.service import commands
 
-            lines = by_hand.strike(state, name, nodes)
+            lines = commands.strike(state, name, nodes)
         else:
             targets = [detached.resolve(state, nodes)] if of_nodes else []
             lines = getattr(detached, name)(state, *targets)

@@ -14,7 +14,7 @@ import click
 from rich.console import Console
 
 from replication.batch.sweeps import again
-from replication.cli.edge import ExitCode, fail
+from replication.cli.exit_codes import ExitCode, fail
 from replication.cli.options import (
     JSON,
     MARKDOWN,
@@ -30,10 +30,10 @@ from replication.protocol import Family
 from replication.wording.phrases import plural
 
 if TYPE_CHECKING:
+    from replication.fuzz.campaign import Campaign
+    from replication.fuzz.coverage import Topic
+    from replication.fuzz.seeds import Seed, SeedResult
     from replication.plan.scenario import Scenario
-    from replication.swarm.campaign import Campaign
-    from replication.swarm.coverage import Topic
-    from replication.swarm.seeds import Seed, SeedResult
 
 COVERED: "Sequence[Topic]" = ("faults", "pairs", "states")
 HEADINGS: Sequence[str] = (
@@ -239,7 +239,7 @@ def fuzz_command(side: str | None, seeds: "Sequence[Seed]", **options: Any) -> N
 
 def fuzz(seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str, Any]) -> NoReturn:
     """Try all seeds, print the results, and exit."""
-    from replication.swarm.campaign import Campaign
+    from replication.fuzz.campaign import Campaign
 
     scenario = _loaded(options, families)
     sides = scenario.plan.sides(families)
@@ -283,8 +283,8 @@ def _loaded(options: dict[str, Any], families: Sequence[Family]) -> "Scenario":
 def _try_all(campaign: "Campaign", scenario: "Scenario", options: dict[str, Any]) -> bool:
     """Run the remaining seeds of a campaign; return whether it was interrupted."""
     from replication.batch.workers import code_of, open_workers
-    from replication.swarm.campaign import journal
-    from replication.swarm.seeds import plan_of, swarm
+    from replication.fuzz.campaign import journal
+    from replication.fuzz.seeds import plan_of, swarm
 
     raw, name = scenario.plan.scenario, campaign.name
     # A configuration error affects all seeds: report it before any process is started.
@@ -321,8 +321,8 @@ def _file(campaign: "Campaign", raw: Mapping[str, Any], runs: Path) -> Path:
 
 
 def _story(result: "SeedResult", scenario: "Scenario") -> tuple[str, ...]:
-    from replication.swarm.seeds import simulate_seed
-    from replication.swarm.telling import story
+    from replication.fuzz.seeds import simulate_seed
+    from replication.fuzz.timeline import story
 
     simulated = simulate_seed(scenario.plan.scenario, scenario.name, result.seed, result.family)
     return tuple(story(simulated.history, result.failure))
@@ -332,7 +332,7 @@ def _shrink_each_kind(
     failures: "Sequence[Told]", scenario: "Scenario", options: dict[str, Any]
 ) -> bool:
     """Shrink the first failure of each kind to a scenario file; return True if interrupted."""
-    from replication.swarm.shrinking import shrink_seed
+    from replication.fuzz.shrinking import shrink_seed
 
     seen: set[tuple[Family, str]] = set()
     for failure in failures:

@@ -11,7 +11,7 @@ from typing import TYPE_CHECKING, Any, NoReturn
 
 import click
 
-from replication.cli.edge import ExitCode
+from replication.cli.exit_codes import ExitCode
 from replication.cli.options import cluster_option, runs_option, together
 from replication.errors import ConfigError
 from replication.history import Operation, OperationKind, Outcome
@@ -336,7 +336,7 @@ def _client(state: "Detached") -> "UnaryClient":
 
     if not state.url:
         return UnaryClient(state.endpoints)
-    from replication.engines.by_hand import Client
+    from replication.engines.service.commands import Client
 
     return Client(state)
 

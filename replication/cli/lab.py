@@ -10,7 +10,7 @@ from typing import TYPE_CHECKING
 
 import click
 
-from replication.cli.edge import ExitCode, fail
+from replication.cli.exit_codes import ExitCode, fail
 from replication.cli.lab_watch import watch_command
 from replication.cli.options import Workers, format_option
 from replication.errors import ConfigError
@@ -213,7 +213,7 @@ def _handed_in(submission: Path) -> Path:
     """Unpack a submission into a temporary folder, under the file names that the lab expects."""
     from tempfile import TemporaryDirectory
 
-    from replication.lab.handins import unpack
+    from replication.lab.unpacking import unpack
 
     folder = Path(click.get_current_context().with_resource(TemporaryDirectory()))
     unpack(submission, folder)
@@ -222,8 +222,8 @@ def _handed_in(submission: Path) -> Path:
 
 def _tell(result: "Result", folder: Path, lab: "Lab", node: Path | None, graded: bool) -> None:
     """Print the result of a part. When grading, skip the report page and the second run."""
-    from replication.lab.again import explained, write_page
     from replication.lab.checker import read_source, reason
+    from replication.lab.explanation import explained, write_page
 
     trace = None
     if result.miss is not None and not result.part.question and node is None and not graded:

@@ -10,7 +10,7 @@ from replication.errors import ConfigError
 if TYPE_CHECKING:
     from replication.lab.catalogue import Lab, Task
     from replication.lab.checker import Result
-    from replication.live.closely import Failure
+    from replication.live.failure_replay import Failure
 
 
 @click.command("watch")
@@ -69,11 +69,11 @@ def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int 
 
 def _failure(lab: "Lab", result: "Result", folder: Path) -> "Failure":
     """Return the run that failed, with the student's protocol; raise ConfigError if none ran."""
-    from replication.lab.again import explained
     from replication.lab.checker import read_source
-    from replication.lab.moment import moment_of
+    from replication.lab.explanation import explained
+    from replication.lab.failure_time import moment_of
     from replication.lab.submission import load
-    from replication.live.closely import Failure
+    from replication.live.failure_replay import Failure
     from replication.plan.scenario import make_plan, read_scenario
     from replication.protocol import Family
 

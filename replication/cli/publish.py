@@ -19,7 +19,7 @@ def publish_command(folder: Path, pyodide: str) -> None:
     $ replication publish site
     $ replication publish site --pyodide node_modules/pyodide
     """
-    from replication.cli.edge import ExitCode, fail
+    from replication.cli.exit_codes import ExitCode, fail
     from replication.record.site import publish
 
     if problems := publish(Path.cwd(), folder, pyodide):

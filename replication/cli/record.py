@@ -24,7 +24,7 @@ def record_command(folder: Path, systems: str | None, runs: int, workers: int) -
     $ replication record
     $ replication record --systems redis,etcd --workers 2
     """
-    from replication.analysis.measures import written
+    from replication.analysis.metrics.lookup import written
     from replication.errors import ConfigError
     from replication.record import page
     from replication.record import runs as records

@@ -14,7 +14,7 @@ from replication.cli.options import format_option
 from replication.errors import ConfigError
 from replication.plan.describe import describe
 from replication.plan.load import list_scenarios, new_scenario, scenarios_page
-from replication.plan.measures import MEASURES, measure_lines, measures_called
+from replication.plan.metrics import MEASURES, measure_lines, measures_called
 from replication.plan.problems import hint_at
 from replication.plan.reference import all_tables, backend_table, part_of
 from replication.protocol import Backend
@@ -110,7 +110,7 @@ def new_command(
     if database and described is not None:
         raise click.UsageError("--attach and --database begin different files.")
     if described is not None:
-        from replication.engines.sites import describe
+        from replication.engines.attach.discovery import describe
 
         text, use = describe(described, engine), f"run real-crash --leader attach:{path}"
     elif path is None:

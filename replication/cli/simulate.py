@@ -66,7 +66,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
         fuzz(options["seeds"], families, options)
 
     from replication import api
-    from replication.programs.beside import refuse, take_part
+    from replication.maelstrom.simulate import refuse, take_part
 
     chosen = choices("simulate", families, options)
     for choice in chosen:

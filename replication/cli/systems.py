@@ -46,7 +46,7 @@ def _list(console: "Console") -> None:
 
     from replication.backends.models import models
     from replication.backends.registry import LIKE, installed_backends, load_backend
-    from replication.engines import packages
+    from replication.engines.install import packages
     from replication.protocol import Family
 
     backends = sorted(map(load_backend, installed_backends()), key=lambda backend: backend.name)
@@ -83,7 +83,7 @@ def _get(name: str, newest: bool, console: "Console") -> None:
     from rich.progress import Progress
 
     from replication.backends.registry import load_backend
-    from replication.engines import packages
+    from replication.engines.install import packages
     from replication.errors import ConfigError
 
     backend = load_backend(name)

@@ -35,6 +35,7 @@ from collections.abc import Mapping, MutableMapping, Sequence
 from dataclasses import dataclass
 from typing import Protocol, TypeAlias
 
+from replication.client.failure_detector import Suspicions
 from replication.client.requests import (
     NOTHING_CARRIED,
     Carried,
@@ -48,7 +49,6 @@ from replication.client.requests import (
     write_id,
 )
 from replication.client.slow_nodes import SlowNodes
-from replication.client.suspicions import Suspicions
 from replication.client.transactions import record_reads, share_end, transact_request
 from replication.errors import (
     Conflict,

@@ -66,7 +66,9 @@ class Detached:
     supervisor_started: int  # start time in ticks since boot; guards against PID reuse
     pids: Mapping[NodeId, int]  # of the running nodes
     starts: int = 0  # restart requests (SIGHUP) that the supervisor has completed
-    url: str = ""  # the leader's URL, for a real database (``replication.engines.by_hand``)
+    url: str = (
+        ""  # the leader's URL, for a real database (``replication.engines.service.commands``)
+    )
 
     @property
     def alive(self) -> bool:

@@ -16,7 +16,7 @@ from replication.cluster.control import ControlFailed
 from replication.cluster.launcher import Cluster
 from replication.cluster.timers import Timers
 from replication.errors import OperationError, Unreachable
-from replication.node.gate import Gate, by_link, joined
+from replication.node.link_faults import Gate, by_link, joined
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId, StorageResponse
 from replication.tasks import even_if_one_fails

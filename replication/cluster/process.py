@@ -1,7 +1,7 @@
 """Starts, monitors, pauses and kills one node process, with evidence of each outcome.
 
 Nodes are forked from a zygote, a process that has already imported everything they need
-(``replication.host.zygote``).
+(``replication.host.fork_server``).
 """
 
 import asyncio
@@ -79,7 +79,7 @@ class Zygote:
         self._asked: deque[_Asked] = deque()
         self._children: dict[int, Child] = {}
         self._socket, theirs = socket.socketpair(socket.AF_UNIX, socket.SOCK_SEQPACKET)
-        module = "replication.host.zygote"
+        module = "replication.host.fork_server"
         with theirs:
             descriptor = theirs.fileno()
             self._process = subprocess.Popen(

@@ -19,7 +19,7 @@ from replication.backends.registry import load_backend
 from replication.client.grpc_client import Pipelines
 from replication.client.session import Sink
 from replication.cluster.control import Control, ControlFailed
-from replication.cluster.cores import Waiting
+from replication.cluster.cpu_contention import Waiting
 from replication.cluster.launcher import Cluster, ClusterSpec, refuse_other_systems
 from replication.cluster.links import ClientLink, ClientLinks, LinkFaults
 from replication.cluster.timers import Timers

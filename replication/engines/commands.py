@@ -10,7 +10,7 @@ from pathlib import Path
 from tempfile import TemporaryFile
 from types import MappingProxyType
 
-from replication.cluster.cores import descendants
+from replication.cluster.cpu_contention import descendants
 from replication.cluster.process import process_state
 
 POLL_S = 0.001

@@ -15,13 +15,13 @@ from pathlib import Path
 from typing import TYPE_CHECKING, Any, ClassVar, TypeAlias, TypeVar
 
 from replication.engines.commands import run_to_end
-from replication.engines.network import namespaces
+from replication.engines.sandbox.namespaces import namespaces
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, ReplicationError, Unreachable
 from replication.v1 import control_pb2, storage_pb2
 
 if TYPE_CHECKING:
-    from replication.engines.site import Site
+    from replication.engines.attach.site import Site
 
 _T = TypeVar("_T")
 

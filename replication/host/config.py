@@ -2,7 +2,7 @@
 
 How a launcher starts a node
     ``python -m replication.host CONFIG.json``, where the file holds ``NodeConfig.to_json()``; or by
-    asking a process that has imported everything already (``replication.host.zygote``).
+    asking a process that has imported everything already (``replication.host.fork_server``).
 
     stdin   A pipe whose other end only the launcher holds. Its end of file stops the node, and on
             Linux so does the death of the *thread* that started the process (PR_SET_PDEATHSIG):

@@ -23,7 +23,7 @@ from google.protobuf.message import DecodeError, Message
 
 from replication.host.config import MESSAGE_BYTES_MAX, host_and_port
 from replication.host.effects import Performer
-from replication.node.gate import Fault, Gate
+from replication.node.link_faults import Fault, Gate
 from replication.v1 import control_pb2, peer_pb2
 
 log = logging.getLogger("replication.host")

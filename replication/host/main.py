@@ -21,7 +21,7 @@ from replication.host.config import (
     NodeConfig,
     ready_line,
 )
-from replication.host.lifeline import die_with_launcher, watch_stdin
+from replication.host.parent_watch import die_with_launcher, watch_stdin
 
 log = logging.getLogger("replication.host")
 

@@ -24,8 +24,8 @@ from replication.host.clock import problems as clock_problems
 from replication.host.config import SECRET_METADATA
 from replication.host.node import HostNode
 from replication.node.clock import ClockFault
-from replication.node.gate import by_link
-from replication.node.gate import problems as link_problems
+from replication.node.link_faults import by_link
+from replication.node.link_faults import problems as link_problems
 from replication.node.messages import fill
 from replication.protocol import CheckRequest, Observe, RequestBody, Response
 from replication.v1 import control_pb2, control_pb2_grpc, event_pb2, storage_pb2, storage_pb2_grpc

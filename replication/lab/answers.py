@@ -15,13 +15,19 @@ import msgspec
 
 from replication.analysis.analyse import analyse, judge, known_checks
 from replication.analysis.findings import SideFindings, Verdict
-from replication.analysis.measures import NO_OUTAGE, measure, measure_problem, spelled, written
+from replication.analysis.metrics.lookup import (
+    NO_OUTAGE,
+    measure,
+    measure_problem,
+    spelled,
+    written,
+)
 from replication.errors import ConfigError
 from replication.history import History
 from replication.lab.catalogue import FORMAT, Question
-from replication.lab.earlier import earlier_range
+from replication.lab.legacy_answers import earlier_range
 from replication.plan.load import load_scenario
-from replication.plan.measures import find_measure, is_fraction, measure_words, unit_ns
+from replication.plan.metrics import find_measure, is_fraction, measure_words, unit_ns
 from replication.plan.plan import Plan
 from replication.plan.scenario import make_plan
 from replication.plan.units import duration_ns, shown, toml_value

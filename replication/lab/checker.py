@@ -17,11 +17,12 @@ import msgspec
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
+from replication.fuzz.seeds import draw_scenario
 from replication.history import History, Phase
 from replication.lab import submission
 from replication.lab.answers import wrong
 from replication.lab.catalogue import ANSWERS, Lab, Part, Task
-from replication.lab.reasons import Miss, judge
+from replication.lab.diagnosis import Miss, judge
 from replication.lab.sandbox import Failed, Sandbox, sandbox
 from replication.lab.scripted import MEMBERS, ScriptedNode
 from replication.lab.submission import OUT_OF_TIME, Ran, Source
@@ -29,7 +30,6 @@ from replication.plan.files import read_text
 from replication.plan.plan import Plan
 from replication.plan.scenario import read_scenario
 from replication.protocol import Backend
-from replication.swarm.seeds import draw_scenario
 
 RESULTS = "results.json"
 _LINE_OF_CODE = re.compile(r"\.py, line \d+")  # hints are about protocols, and not about Python

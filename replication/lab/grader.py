@@ -18,7 +18,7 @@ from replication.errors import ConfigError
 from replication.history.files import write_history
 from replication.lab.catalogue import LOCK, Lab, Task, find_lab, read_task
 from replication.lab.checker import RESULTS, check, reason, write_results
-from replication.lab.handins import names, same_lock, task_of, unpack
+from replication.lab.unpacking import names, same_lock, task_of, unpack
 
 GRADES = "grades.csv"
 GRADE = "grade.json"  # of one submission

@@ -13,10 +13,10 @@ from replication.errors import ConfigError
 from replication.history import MachineReport
 from replication.lab.catalogue import Lab, Part, Task
 from replication.lab.checker import Result, scenario_tables, starter_of
-from replication.lab.reasons import Miss, judge
+from replication.lab.diagnosis import Miss, judge
 from replication.lab.submission import PRINTED_MAX
+from replication.maelstrom.simulate import execute_beside
 from replication.plan.scenario import read_scenario
-from replication.programs.beside import execute_beside
 from replication.protocol import Family
 
 BUSY = "This machine had other work meanwhile, and a program has real time. Check it once more."

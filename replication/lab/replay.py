@@ -7,7 +7,7 @@ from replication.history.steps import Arrow, Row, Trace
 from replication.lab.submission import Did, Hosted, Refused
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.printing import Printer, differences
-from replication.wording.blame import line_of
+from replication.wording.error_location import line_of
 
 ROWS_MAX = 12  # the last ones
 CLIENT = "client"

@@ -27,17 +27,17 @@ from google.protobuf.wrappers_pb2 import BytesValue
 from replication import protocol as seam
 from replication.errors import OperationError
 from replication.history import History
-from replication.host.lifeline import die_with_launcher
-from replication.plan.room import DiskSettings
+from replication.host.parent_watch import die_with_launcher
+from replication.plan.hardware import DiskSettings
 from replication.plan.scenario import make_plan, read_scenario
 from replication.protocol import MILLISECOND_NS
 from replication.replica import ReplicaCore, Value
-from replication.simulation.apart import Apart, apart, line_of_name
 from replication.simulation.disk import Disk
 from replication.simulation.execute import simulate
+from replication.simulation.isolation import Apart, apart, line_of_name
 from replication.simulation.loop import no_step_for_ever
 from replication.v1 import storage_pb2
-from replication.wording.blame import line_of
+from replication.wording.error_location import line_of
 
 PRINTED_MAX = 200_000  # characters
 CPU_S = 5  # a seed takes about one

@@ -14,13 +14,13 @@ from typing import TYPE_CHECKING, Any, TypeAlias
 
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
-from replication.live.facts import thing
 from replication.live.library import Library
-from replication.live.show import Moment, Refused, Show, staged
+from replication.live.observations import thing
+from replication.live.simulation import Moment, Refused, Show, staged
 from replication.protocol import MILLISECOND_NS, Family
 
 if TYPE_CHECKING:
-    from replication.live.closely import Failure
+    from replication.live.failure_replay import Failure
     from replication.live.real import RealShow
 
 RUN_MS_MAX = 2_000

@@ -23,7 +23,7 @@ from replication.client.grpc_client import Pipelines
 from replication.client.session import Attempt, Session, Sink
 from replication.cluster import detached
 from replication.cluster.control import Control
-from replication.cluster.cores import Waiting
+from replication.cluster.cpu_contention import Waiting
 from replication.cluster.detached import Detached
 from replication.cluster.process import process_state
 from replication.cluster.processes import events_in
@@ -31,10 +31,10 @@ from replication.cluster.timers import Timers
 from replication.errors import ConfigError
 from replication.history import NodeEvent, OperationKind, Phase
 from replication.host.config import EVENTS_FILE
-from replication.live.facts import KEYS, OFF, Fact, Facts, colour, thing
 from replication.live.library import Installed
 from replication.live.losses import Losses
-from replication.live.show import Command, Refused, staged
+from replication.live.observations import KEYS, OFF, Fact, Facts, colour, thing
+from replication.live.simulation import Command, Refused, staged
 from replication.plan.model import PlannedOperation
 from replication.plan.plan import Plan
 from replication.plan.workload import DrawnWorkload, OpenArrival, Spacing

@@ -23,7 +23,7 @@ from replication.live.engine import Engine, Stage
 from replication.live.library import Installed
 
 if TYPE_CHECKING:
-    from replication.live.closely import Failure
+    from replication.live.failure_replay import Failure
 
 PAGE: Final = files("replication.live") / "page"
 TYPES: Final = {

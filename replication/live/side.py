@@ -10,9 +10,9 @@ from google.protobuf.message import Message
 
 from replication.errors import OperationError
 from replication.history import NodeEvent
-from replication.live.facts import OFF, Fact, Facts, Voter, thing
+from replication.live.accounts import Accounts, Money
 from replication.live.losses import Losses
-from replication.live.money import Accounts, Money
+from replication.live.observations import OFF, Fact, Facts, Voter, thing
 from replication.node.events import event_record
 from replication.plan.model import PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
@@ -20,9 +20,9 @@ from replication.protocol import Core, Family, NodeId, RequestBody, keys_of
 from replication.runner.execute import Side as Execution
 from replication.simulation.cluster import VirtualCluster
 from replication.simulation.execute import make_world
+from replication.simulation.invariants import Result
 from replication.simulation.loop import VirtualLoop
 from replication.simulation.node import Frame
-from replication.simulation.watching import Result
 from replication.v1 import control_pb2, storage_pb2
 
 START_STEP_NS = 1_000_000

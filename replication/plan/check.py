@@ -10,7 +10,7 @@ from typing import TypeAlias
 
 from replication.history import OperationKind
 from replication.plan import preload
-from replication.plan.measures import (
+from replication.plan.metrics import (
     answer_problems,
     find_measure,
     suggest_measure,

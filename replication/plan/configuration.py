@@ -4,8 +4,8 @@ from collections.abc import Iterator
 
 from replication.backends.registry import ATTACH
 from replication.history import OperationKind
+from replication.plan.guarantees import local_kinds, quorums
 from replication.plan.plan import Plan
-from replication.plan.promised import local_kinds, quorums
 from replication.promises import Election
 from replication.protocol import Backend, Family
 from replication.wording.amounts import setting_duration

@@ -15,7 +15,7 @@ from replication.plan.faults import (
     parse_target,
     region_links_text,
 )
-from replication.plan.measures import measure_words, unit_ns
+from replication.plan.metrics import measure_words, unit_ns
 from replication.plan.model import (
     BackendChoice,
     Direction,

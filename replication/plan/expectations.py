@@ -4,7 +4,7 @@ from collections.abc import Callable, Collection, Iterator
 from typing import Any
 
 from replication.plan.check import Backends
-from replication.plan.measures import (
+from replication.plan.metrics import (
     is_fraction,
     measure_path,
     unit_ns,

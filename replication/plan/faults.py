@@ -12,7 +12,7 @@ from itertools import combinations, permutations, product
 from random import Random
 from typing import TypeAlias
 
-from replication.node.gate import FIELDS
+from replication.node.link_faults import FIELDS
 from replication.plan.fault_kinds import CLIENT_LINK_FAULTS
 from replication.plan.model import (
     ClockFault,

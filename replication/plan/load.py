@@ -17,7 +17,6 @@ from replication.plan.files import read_toml
 from replication.plan.model_settings import inherit, model_tables, subtable, system_name
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems, closest, key_called, one_of, path_text
-from replication.plan.reading import read_document
 from replication.plan.reference import Table, scenario_keys
 from replication.plan.scenario import Scenario, read_scenario
 from replication.plan.settings import setting_names
@@ -27,6 +26,7 @@ from replication.plan.unused_settings import (
     unused_settings,
     used_settings,
 )
+from replication.plan.validation import read_document
 from replication.protocol import Family
 
 _IN_FULL_ONLY = ("simulation.", "swarm.")  # other keys have the same names

@@ -11,7 +11,7 @@ from typing import Any
 
 from replication.history import OperationKind
 from replication.node.clock import ClockFault as ClockFault
-from replication.node.gate import Fault
+from replication.node.link_faults import Fault
 from replication.plan.fault_kinds import FaultKind as FaultKind
 from replication.protocol import Family, NodeId
 

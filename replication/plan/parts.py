@@ -8,6 +8,15 @@ from math import ceil
 
 from replication.history import OperationKind
 from replication.plan.faults import ALL, parse_target
+from replication.plan.hardware import (
+    ClockSettings,
+    Constant,
+    Delay,
+    Exponential,
+    Lognormal,
+    SimulationSettings,
+    Uniform,
+)
 from replication.plan.model import (
     ClockFault,
     Direction,
@@ -21,15 +30,6 @@ from replication.plan.model import (
 )
 from replication.plan.pairs import Pairs
 from replication.plan.regions import ROUND_TRIPS, longest_round_trip_ns, places, round_trips
-from replication.plan.room import (
-    ClockSettings,
-    Constant,
-    Delay,
-    Exponential,
-    Lognormal,
-    SimulationSettings,
-    Uniform,
-)
 from replication.plan.schema import (
     CLIENTS_MAX,
     DelayTable,

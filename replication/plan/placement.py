@@ -6,9 +6,9 @@ from typing import Any
 from replication.plan.fault_kinds import FaultKind
 from replication.plan.parts import nodes_of
 from replication.plan.problems import Path, Problems
-from replication.plan.reading import read_document
 from replication.plan.regions import places
 from replication.plan.schema import Document
+from replication.plan.validation import read_document
 from replication.promises import LOCAL_QUORUM
 from replication.protocol import Family
 

@@ -7,6 +7,7 @@ from typing import Any
 
 from replication.errors import ConfigError
 from replication.history import OperationKind
+from replication.plan.hardware import SimulationSettings
 from replication.plan.model import (
     BackendChoice,
     DiskEffect,
@@ -18,7 +19,6 @@ from replication.plan.model import (
     Timing,
 )
 from replication.plan.regions import RoundTrips, distances, places
-from replication.plan.room import SimulationSettings
 from replication.plan.workload import ClosedArrival, DrawnWorkload, Workload, stream
 from replication.protocol import Family, NodeId
 

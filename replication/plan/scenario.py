@@ -11,16 +11,16 @@ from replication.plan import parts
 from replication.plan.check import check_room, check_run, check_workload
 from replication.plan.check_faults import check_faults
 from replication.plan.expectations import read_expectations
-from replication.plan.measures import unit_ns
+from replication.plan.metrics import unit_ns
 from replication.plan.model import Timing
 from replication.plan.plan import Plan
 from replication.plan.problems import Problems
-from replication.plan.reading import read_document
 from replication.plan.region_names import with_resolved_regions
 from replication.plan.regions import round_trips
 from replication.plan.schema import SEED_MAX, FaultTable, ScenarioDocument, Section
 from replication.plan.settings import Chosen, FindBackend, read_backends
 from replication.plan.unused_settings import SettingPath, warnings
+from replication.plan.validation import read_document
 from replication.protocol import Family
 
 
@@ -172,7 +172,7 @@ def factor(leader: Chosen, faults: Sequence[FaultTable]) -> int:
 def replaced_ns(leader: Chosen) -> int:
     """Return the longest failover time of a real or modelled database; 0 if not applicable."""
     if leader.backend.engine is not None:
-        return leader.backend.engine.replaced_ns(leader.choice.settings)
+        return int(leader.backend.engine.replaced_ns(leader.choice.settings))
     election = leader.promises.election
     return 0 if leader.backend.model is None or election is None else election.failover_ns
 

@@ -10,9 +10,9 @@ from replication.errors import ConfigError
 from replication.plan.model import BackendChoice
 from replication.plan.placement import with_placement
 from replication.plan.problems import Path, Problems, path_text
-from replication.plan.reading import read_table
 from replication.plan.reference import settings_table
 from replication.plan.schema import Document
+from replication.plan.validation import read_table
 from replication.promises import Promises
 from replication.protocol import Backend, Family, Settings
 

@@ -5,9 +5,9 @@ from collections.abc import Iterator, Sequence
 from itertools import pairwise
 from pathlib import Path
 
-from replication.analysis.measures import NO_OUTAGE, written
+from replication.analysis.metrics.lookup import NO_OUTAGE, written
 from replication.analysis.transactions.isolation import Level
-from replication.record.questions import QUESTIONS, Question
+from replication.record.columns import QUESTIONS, Question
 from replication.record.rows import Row, command
 from replication.record.runs import ACKNOWLEDGED, Run, counted
 from replication.wording.amounts import DASH

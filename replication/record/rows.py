@@ -9,11 +9,11 @@ from tomllib import loads
 
 from replication.api import load_scenario
 from replication.backends.registry import load_backend
-from replication.engines import packages
 from replication.engines.engine import Host
+from replication.engines.install import packages
 from replication.protocol import Family
-from replication.record.questions import QUESTIONS, Question
-from replication.run_file import versions_here
+from replication.record.columns import QUESTIONS, Question
+from replication.report.run_file import versions_here
 
 FILE = Path(__file__).with_suffix(".toml")
 
@@ -66,7 +66,7 @@ class Row:
             return ""
         plan = scenario.plan
         hosts = {node: Host(node, "", "", Path()) for node in plan.nodes}  # none is started
-        description = engine(plan.backends[Family(self.side)].settings, hosts).conditions(
+        description: str = engine(plan.backends[Family(self.side)].settings, hosts).conditions(
             self.title
         )
         return description.removeprefix(f"{self.title}: ")

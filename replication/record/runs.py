@@ -10,11 +10,11 @@ from multiprocessing import get_context
 from pathlib import Path
 
 from replication.analysis.findings import METRIC_DEFINITIONS, SideFindings, Verdict
-from replication.analysis.measures import measure
+from replication.analysis.metrics.lookup import measure
 from replication.api import load_scenario, run
 from replication.errors import ConfigError, ReplicationError, check_format
-from replication.host.lifeline import die_with_launcher
-from replication.record.questions import QUESTIONS, Question
+from replication.host.parent_watch import die_with_launcher
+from replication.record.columns import QUESTIONS, Question
 from replication.record.rows import Row, command
 
 FORMAT = 2

@@ -3,7 +3,7 @@
 from collections.abc import Iterable, Sequence
 
 from replication.analysis.findings import SideFindings
-from replication.report import figure, formats, lanes, svg
+from replication.report import formats, lanes, svg, timeline_chart
 from replication.report.model import Summary
 
 WIDTH = 1040
@@ -46,7 +46,7 @@ def drawing(summary: Summary) -> str:
     top = 0.0
     for head in heads:
         bottom = top + HEAD_HEIGHT + len(_series(head.found)) * (PLOT_HEIGHT + TITLE_HEIGHT)
-        block = _block(str(head), figure.Frame(head.found, x), maxima, top, bottom)
+        block = _block(str(head), timeline_chart.Frame(head.found, x), maxima, top, bottom)
         parts.append(svg.group(list(block), "side"))
         top = bottom + AXIS_HEIGHT + SIDE_GAP
     label = "Keys whose replicas differed and open sibling sets over time"
@@ -54,11 +54,11 @@ def drawing(summary: Summary) -> str:
 
 
 def _block(
-    title: str, frame: figure.Frame, most: dict[str, int], top: float, bottom: float
+    title: str, frame: timeline_chart.Frame, most: dict[str, int], top: float, bottom: float
 ) -> Iterable[str]:
     yield svg.text(title, LEFT, top + 16, "side-title")
     plots_top = plot_top = top + HEAD_HEIGHT
-    yield from figure.fault_bands(frame, plots_top, bottom)
+    yield from timeline_chart.fault_bands(frame, plots_top, bottom)
     yield from lanes.time_axis(frame, 0.0, plots_top, bottom, "0 s")
     for name, series in _series(frame.side).items():
         plot_top += TITLE_HEIGHT
@@ -78,7 +78,7 @@ def _block(
 
 
 def _steps(
-    frame: figure.Frame, series: Sequence[tuple[int, int]], scale: svg.Linear, name: str
+    frame: timeline_chart.Frame, series: Sequence[tuple[int, int]], scale: svg.Linear, name: str
 ) -> Iterable[str]:
     """Yield a step line and the area below it; each count holds until the next sample."""
     points = [(frame.at(at_ns), scale.at(count)) for at_ns, count in series]

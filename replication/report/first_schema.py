@@ -7,7 +7,7 @@ measured them between consecutive responses, even if no request was pending.
 
 import sqlite3
 
-from replication.plan.measures import Unit, find_measure
+from replication.plan.metrics import Unit, find_measure
 
 _SIDES = {
     "throughput": "throughput_per_s",

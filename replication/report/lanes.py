@@ -5,8 +5,8 @@ from dataclasses import dataclass
 
 from markupsafe import Markup
 
-from replication.analysis.records.pictures import NodeMark, OperationMark
-from replication.report import figure, formats, svg
+from replication.analysis.records.diagrams import NodeMark, OperationMark
+from replication.report import formats, svg, timeline_chart
 
 CLIENT_PITCH = 14
 BAR_HEIGHTS = {"get": 5.0}  # reads are thin, all writes are thick
@@ -93,7 +93,10 @@ def centres(names: Iterable[str], top: float, pitch: float) -> dict[str, float]:
 
 
 def client_lanes(
-    frame: figure.Frame, names: Sequence[str], operations: Iterable[OperationMark], top: float
+    frame: timeline_chart.Frame,
+    names: Sequence[str],
+    operations: Iterable[OperationMark],
+    top: float,
 ) -> Iterable[str]:
     """Yield a lane per client with its operations; a chevron marks a switch to another node."""
     rows = centres(names, top, CLIENT_PITCH)
@@ -128,7 +131,7 @@ def operation_bar(
 
 
 def time_axis(
-    frame: figure.Frame, zero_s: float, top: float, bottom: float, zero: str
+    frame: timeline_chart.Frame, zero_s: float, top: float, bottom: float, zero: str
 ) -> Iterable[str]:
     """Yield the grid and its ticks, counted from ``zero_s`` (seconds after the load began)."""
     shifted = svg.Linear(frame.x.low - zero_s, frame.x.high - zero_s, frame.x.start, frame.x.end)

@@ -13,12 +13,12 @@ from replication.analysis.findings import Finding, Verdict
 from replication.history.steps import Trace
 from replication.report import (
     divergence,
-    failover_picture,
-    figure,
+    failover_chart,
     formats,
     lanes,
     space_time,
     svg,
+    timeline_chart,
     visibility,
 )
 from replication.report import trace as steps
@@ -37,7 +37,7 @@ def page(summary: Summary, trace: Trace | None = None) -> str:
 
     The template escapes all untrusted text.
     """
-    drawing, marks = figure.figure(summary)
+    drawing, marks = timeline_chart.figure(summary)
     sides = summary.run.sides.values()
     kinds = {point.kind for side in sides for point in side.latency_points}
     roles = {period.role for side in sides for period in side.roles}
@@ -47,20 +47,20 @@ def page(summary: Summary, trace: Trace | None = None) -> str:
         titles=[side.title for side in sides],
         configurations={side.title: side.configuration for side in sides},
         short=[[row.label, *map(row.text, summary.run.sides)] for row in summary.short],
-        outcomes=figure.outcomes(summary),
+        outcomes=timeline_chart.outcomes(summary),
         figure=drawing,
         marks=marks,
-        waterfalls=failover_picture.waterfalls(summary),
-        failover_pictures=failover_picture.drawings(summary),
+        waterfalls=failover_chart.waterfalls(summary),
+        failover_pictures=failover_chart.drawings(summary),
         divergence=divergence.drawing(summary),
         space_times=space_time.drawings(summary),
         picture_legend=_picture_legend,
         simulated=all(side.simulated for side in sides),
         visibility=visibility.drawing(summary),
         legends=[
-            [_box(f"bar {outcome}", outcome) for outcome in figure.OUTCOMES],
-            [_kind(kind) for kind in figure.SHAPES if kind in kinds],
-            [_box(f"role {role}", role) for role in figure.ROLES if role in roles],
+            [_box(f"bar {outcome}", outcome) for outcome in timeline_chart.OUTCOMES],
+            [_kind(kind) for kind in timeline_chart.SHAPES if kind in kinds],
+            [_box(f"role {role}", role) for role in timeline_chart.ROLES if role in roles],
         ],
         first_violation=_first_violation(summary.judgements),
     )  # fmt: skip
@@ -111,7 +111,7 @@ def picture(summary: Summary) -> str:
     rules = f"<style><![CDATA[{style.read_text(encoding='utf-8')}]]></style>"
     css = "font-family: system-ui, sans-serif; background: var(--paper)"
     attributes = f'xmlns="http://www.w3.org/2000/svg" style="{css}"'
-    begin, _, rest = str(figure.outcomes(summary)).partition(">")
+    begin, _, rest = str(timeline_chart.outcomes(summary)).partition(">")
     return f"{begin} {attributes}>{rules}{rest}\n"
 
 
@@ -180,7 +180,7 @@ def _box(class_: str, words: str, height: float = 10) -> Swatch:
 
 
 def _kind(kind: str) -> Swatch:
-    mark = svg.path([figure.shape(kind, 0, 0)], f"{figure.shape_class(kind)} key")
+    mark = svg.path([timeline_chart.shape(kind, 0, 0)], f"{timeline_chart.shape_class(kind)} key")
     return _swatch(svg.group([mark], transform="translate(11 6) scale(1.6)"), kind)
 
 

@@ -27,9 +27,9 @@ from typing import Any, get_args, get_origin, get_type_hints
 from sqlite_utils import Database
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.measures import measure
+from replication.analysis.metrics.lookup import measure
 from replication.errors import ConfigError
-from replication.plan.measures import MEASURES, Measure, Subject, Unit, unit_ns
+from replication.plan.metrics import MEASURES, Measure, Subject, Unit, unit_ns
 from replication.report import first_schema
 
 BUSY_TIMEOUT_S = 30.0

@@ -5,14 +5,14 @@ from dataclasses import replace
 from statistics import median
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.measures import (
+from replication.analysis.metrics.lookup import (
     have_other_disks,
     is_lower_bound,
     measure,
     spelled,
     written,
 )
-from replication.plan.measures import (
+from replication.plan.metrics import (
     BY_REGION,
     DURING_FAULTS,
     MEASURES,

@@ -9,8 +9,8 @@ from collections.abc import Iterable, Sequence
 from string import ascii_uppercase
 
 from replication.analysis.findings import SideFindings
-from replication.analysis.records.pictures import NodeMark, OperationMark, SpaceTime
-from replication.report import figure, formats, lanes, svg
+from replication.analysis.records.diagrams import NodeMark, OperationMark, SpaceTime
+from replication.report import formats, lanes, svg, timeline_chart
 from replication.report.lanes import Drawing
 from replication.report.model import Summary, Table
 
@@ -116,7 +116,7 @@ class _Space:
         clients, _ = lanes.clients(picture.operations, len(picture.operations))
         self.clients = lanes.centres(clients, TOP, CLIENT_PITCH)
         names = side.nodes
-        if len(names) > figure.NODES_SHOWN:  # show only the nodes involved
+        if len(names) > timeline_chart.NODES_SHOWN:  # show only the nodes involved
             involved = {mark.node for mark in picture.nodes}
             involved.update(*([op.node or "", *op.replicas] for op in picture.operations))
             names = [name for name in names if name in involved]

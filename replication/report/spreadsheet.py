@@ -5,7 +5,7 @@ import io
 from collections.abc import Sequence
 
 from replication.analysis.findings import RunFindings
-from replication.analysis.measures import row
+from replication.analysis.metrics.lookup import row
 
 _FORMULA = ("=", "+", "-", "@", "\t", "\r")
 

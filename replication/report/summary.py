@@ -6,14 +6,14 @@ from math import ceil
 from typing import Any
 
 from replication.analysis.findings import Coverage, RunFindings, SideFindings, Verdict, Witness
-from replication.analysis.measures import have_other_disks
+from replication.analysis.metrics.lookup import have_other_disks
 from replication.history import (
     CPU_SHARE_MAX,
     SEND_LAG_NS_P99_MAX,
     WAITED_SHARE_MAX,
     MachineReport,
 )
-from replication.report import formats, ledgers, rows, visibility, windows, witness_picture
+from replication.report import details, formats, rows, visibility, windows, witness_chart
 from replication.report.model import (
     Cell,
     Judgement,
@@ -40,10 +40,10 @@ def summarize(run: RunFindings) -> Summary:
         measures=rows.sections(run),
         judgements=_judgements(run),
         windows=windows.tables(run),
-        failovers=ledgers.failovers(run),
-        conflicts=ledgers.conflicts(run),
+        failovers=details.failovers(run),
+        conflicts=details.conflicts(run),
         freshness=visibility.chapters(run),
-        convergence=ledgers.convergence(run),
+        convergence=details.convergence(run),
         trust=_trust_marks(run),
         differing_settings=differing,
         common_settings=common,
@@ -146,7 +146,7 @@ def _witness(anchor: str, side: SideFindings, witness: Witness) -> WitnessText:
         place="; ".join(places),
         at_s=at_s,
         causes=witness.causes,
-        drawing=witness_picture.drawing(side, witness.picture) if witness.picture else "",
+        drawing=witness_chart.drawing(side, witness.picture) if witness.picture else "",
     )
 
 

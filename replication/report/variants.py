@@ -11,14 +11,14 @@ from rich.console import Console
 from rich.table import Table as Printed
 from rich.text import Text
 
-from replication.analysis.control import control_name, headline_metrics, no_effect
 from replication.analysis.findings import RunFindings, SideFindings, Verdict, combine
-from replication.analysis.headline import answer
-from replication.analysis.measures import measure, over_seeds, written
+from replication.analysis.headline.template import answer
+from replication.analysis.metrics.control import control_name, headline_metrics, no_effect
+from replication.analysis.metrics.lookup import measure, over_seeds, written
 from replication.backends.models import models
 from replication.backends.registry import LIKE
 from replication.protocol import Family
-from replication.report import figure, formats, rows
+from replication.report import formats, rows, timeline_chart
 from replication.report.configurations import terminal_head, terminal_heads
 from replication.report.model import Cell, Row, Table, missed_words, remarks
 from replication.report.page import environment, short_markdown
@@ -275,7 +275,7 @@ def comparison(found: Sequence[RunFindings]) -> str:
         (
             variant(run) + (f", seed {run.seed}" if several else ""),
             f"../{Path(run.folder).name}/report.html" if run.folder else "",
-            figure.outcomes(summarize(run), first=run is found[0]),
+            timeline_chart.outcomes(summarize(run), first=run is found[0]),
         )
         for run in found
     ]

@@ -3,7 +3,7 @@
 from collections.abc import Iterator, Sequence
 
 from replication.analysis.findings import RunFindings, SideFindings
-from replication.analysis.measures import have_other_disks, measure, spelled, written
+from replication.analysis.metrics.lookup import have_other_disks, measure, spelled, written
 from replication.analysis.records.windows import ALL_CLIENTS, PERIODS, window_name
 from replication.report import formats
 from replication.report.model import Table

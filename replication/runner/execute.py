@@ -12,7 +12,7 @@ from functools import partial
 from typing import Any
 
 from replication.backends.registry import load_backend
-from replication.client import reading_back
+from replication.client import final_reads
 from replication.client.requests import Carried
 from replication.client.session import Session
 from replication.errors import ReplicationError
@@ -20,16 +20,11 @@ from replication.history import History, Outcome, Phase
 from replication.history.delays import quiet_times, undisturbed
 from replication.plan.client_policy import client_policy
 from replication.plan.configuration import configuration
+from replication.plan.guarantees import promised
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
-from replication.plan.promised import promised
 from replication.protocol import Family
-from replication.runner.faults import Links
-from replication.runner.lag import lag_samples
-from replication.runner.load import Driver, Window, quiet_collector
-from replication.runner.nemesis import Nemesis
-from replication.runner.preload import preload
-from replication.runner.settle import (
+from replication.runner.convergence import (
     SERVING_LIMIT_NS,
     Known,
     all_contents,
@@ -38,6 +33,11 @@ from replication.runner.settle import (
     settle,
     until_serving,
 )
+from replication.runner.faults import Links
+from replication.runner.lag import lag_samples
+from replication.runner.load import Driver, Window, quiet_collector
+from replication.runner.nemesis import Nemesis
+from replication.runner.preload import preload
 from replication.system import System
 
 
@@ -304,13 +304,13 @@ class Side:
     async def _read_back(self) -> None:
         operator = self.nemesis.operator
         keys: Sequence[str] = self._plan.keys()
-        for turn in range(reading_back.TURNS):
-            work = reading_back.readers(
+        for turn in range(final_reads.TURNS):
+            work = final_reads.readers(
                 self._plan, self._family, operator.members, self._offered, keys, turn
             )
             window = Window(self._clock.now_ns(), None, Phase.FINAL)
             await self.driver.run([(session, iter(reads)) for session, reads in work], window)
-            keys = reading_back.unanswered(keys, self.driver.operations)
+            keys = final_reads.unanswered(keys, self.driver.operations)
             if not keys:
                 return
             await until_serving(self._system, operator, self._serving_ns)

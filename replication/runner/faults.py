@@ -13,7 +13,7 @@ from replication.plan.faults import wall_error_words
 from replication.plan.model import ClockFault, DiskEffect, FaultKind, LinkRule, PlannedFault
 from replication.plan.units import duration_text
 from replication.protocol import NodeId
-from replication.runner.machine import Machine
+from replication.runner.node_state import Machine
 from replication.system import Evidence, Link, NoAnswer, System
 
 Course: TypeAlias = AsyncGenerator[None, None]

@@ -14,10 +14,10 @@ from replication.plan.faults import Action, Step, Unresolvable, parse_target, re
 from replication.plan.model import ClusterView, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
+from replication.runner.convergence import all_contents
 from replication.runner.faults import Course, Links, course
-from replication.runner.machine import Machine
+from replication.runner.node_state import Machine
 from replication.runner.operator import VIEW_TIMEOUT_S, Operator
-from replication.runner.settle import all_contents
 from replication.system import Evidence, System
 from replication.tasks import even_if_one_fails
 from replication.v1 import event_pb2

@@ -9,7 +9,7 @@ from replication.errors import Indefinite, OperationError
 from replication.plan.model import FaultKind, PlannedFault, ResolvedFault
 from replication.protocol import NodeId
 from replication.runner.faults import Note
-from replication.runner.machine import Machine
+from replication.runner.node_state import Machine
 from replication.system import Evidence, System
 from replication.v1 import control_pb2
 

@@ -12,10 +12,10 @@ from replication.node.clock import ClockFault
 from replication.node.events import event_record
 from replication.plan.model import LinkRule
 from replication.protocol import MILLISECOND_NS, NodeId
+from replication.simulation.invariants import Call, CoreFailed, Result
 from replication.simulation.loop import VirtualClock, answer_to
 from replication.simulation.node import WALL_START_NS
 from replication.simulation.probes import Probes
-from replication.simulation.watching import Call, CoreFailed, Result
 from replication.simulation.world import World
 from replication.system import (
     Account,

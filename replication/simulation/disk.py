@@ -4,7 +4,7 @@ from collections import defaultdict, deque
 from collections.abc import Iterator, Sequence
 from random import Random
 
-from replication.plan.room import DiskSettings, Sampler
+from replication.plan.hardware import DiskSettings, Sampler
 from replication.protocol import Persist, Put
 
 

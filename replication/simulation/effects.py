@@ -1,7 +1,7 @@
 """Performs a core's effects in order, with group commit, in virtual time.
 
-The ordering rule is that of ``host.effects``, and ``tests/test_effects.py`` checks both against it.
-A shared implementation would slow the simulation down.
+The ordering rule is that of ``host.effects``, and ``tests/host/test_effects.py`` checks both
+against it. A shared implementation would slow the simulation down.
 """
 
 from collections.abc import Callable, Sequence
@@ -9,8 +9,8 @@ from typing import TYPE_CHECKING, TypeAlias
 
 from replication.protocol import Effect, Observe, Persist, Reply, Send
 from replication.simulation.disk import DiskFull
+from replication.simulation.invariants import CoreFailed
 from replication.simulation.network import VirtualLink
-from replication.simulation.watching import CoreFailed
 
 if TYPE_CHECKING:
     from replication.simulation.node import VirtualNode

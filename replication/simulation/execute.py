@@ -8,16 +8,16 @@ from typing import TYPE_CHECKING
 from replication.backends.registry import load_backend
 from replication.errors import ConfigError
 from replication.history import History
+from replication.plan.hardware import SimulationSettings
 from replication.plan.model import ResolvedFault
 from replication.plan.plan import Plan
-from replication.plan.room import SimulationSettings
 from replication.protocol import Family, NodeId
 from replication.runner.execute import Tell, execute
-from replication.simulation.apart import apart
 from replication.simulation.cluster import VirtualCluster
+from replication.simulation.invariants import Traffic, Watcher, find_invariants
+from replication.simulation.isolation import apart
 from replication.simulation.loop import VirtualLoop
 from replication.simulation.probes import Probes
-from replication.simulation.watching import Traffic, Watcher, find_invariants
 from replication.simulation.world import ClusterSpec, World
 
 if TYPE_CHECKING:

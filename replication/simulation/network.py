@@ -14,9 +14,9 @@ from random import Random
 from google.protobuf.message import Message
 
 from replication.history import LinkTotals
-from replication.node.gate import Fault, Gate, by_link
+from replication.node.link_faults import Fault, Gate, by_link
+from replication.plan.hardware import Constant, Delay, NetworkSettings
 from replication.plan.model import LinkRule
-from replication.plan.room import Constant, Delay, NetworkSettings
 from replication.plan.workload import stream
 from replication.protocol import NodeId
 from replication.simulation.loop import Timeline

@@ -20,8 +20,8 @@ from replication.plan.workload import stream
 from replication.protocol import Core, Effect, Instant, Membership, NodeId, Persist, Request
 from replication.simulation.disk import Disk
 from replication.simulation.effects import VirtualPerformer
+from replication.simulation.invariants import Call, CoreFailed
 from replication.simulation.network import VirtualLink
-from replication.simulation.watching import Call, CoreFailed
 from replication.system import DiskState
 from replication.v1 import event_pb2
 

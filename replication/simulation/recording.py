@@ -2,7 +2,7 @@
 
 A ``Recorder`` is passed to ``simulate``; without one, none of this code runs. It wraps each core
 (``replication.protocol.Core``) and sees the messages (``Traffic`` in
-``replication.simulation.watching``). Equal runs have equal steps, so a first recording finds the
+``replication.simulation.invariants``). Equal runs have equal steps, so a first recording finds the
 steps that matter, and a second one inspects the replicas in those steps only: printing their fields
 at every step would take seconds.
 """
@@ -42,7 +42,7 @@ from replication.protocol import (
 from replication.replica import Replica, ReplicaCore
 from replication.simulation.printing import Printer, ids
 from replication.v1.control_pb2 import CommandRequest
-from replication.wording.blame import line_of
+from replication.wording.error_location import line_of
 
 STEPS_MAX = 200_000  # the last ones are kept
 MESSAGES_MAX = 2 * STEPS_MAX

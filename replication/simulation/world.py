@@ -11,13 +11,13 @@ from google.protobuf.message import Message
 
 from replication.errors import InvalidRequest
 from replication.node.progress import Report
-from replication.plan.room import SimulationSettings
+from replication.plan.hardware import SimulationSettings
 from replication.plan.workload import stream
 from replication.protocol import MILLISECOND_NS, Backend, NodeId, RequestBody, check
+from replication.simulation.invariants import Call, Result, Traffic, Watcher
 from replication.simulation.loop import Timeline
 from replication.simulation.network import Network, VirtualLink
 from replication.simulation.node import Frame, VirtualNode
-from replication.simulation.watching import Call, Result, Traffic, Watcher
 from replication.v1 import control_pb2, event_pb2
 
 HAND_OVER_NS = 100 * MILLISECOND_NS  # for a leader to transfer leadership at shutdown

@@ -18,15 +18,19 @@ from tempfile import TemporaryDirectory
 
 import numpy as np
 
-from replication.analysis.calls import Calls
 from replication.analysis.findings import Verdict
-from replication.analysis.objects.judge import judge_calls
-from replication.analysis.search import Budget
+from replication.analysis.linearizability.search import Budget
+from replication.analysis.linearizability.zones import (
+    INITIAL_VALUE,
+    RegisterColumns,
+    contradictions,
+)
+from replication.analysis.objects.calls import Calls
+from replication.analysis.objects.checker import judge_calls
 from replication.analysis.view import NEVER
-from replication.analysis.zones import INITIAL_VALUE, RegisterColumns, contradictions
-from replication.exchange.json_lines import Loaded
-from replication.exchange.reading import parse_history
-from tests.support import plain_zones
+from replication.formats.json_lines import Loaded
+from replication.formats.loader import parse_history
+from tests.support.oracles import zones as plain_zones
 from tests.support.random_calls import cas_history
 
 

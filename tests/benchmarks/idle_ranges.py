@@ -17,7 +17,7 @@ from leader.raft import RaftSettings
 from leader.raft import backend as raft
 from leader.sharded import ShardedSettings
 from leader.sharded import backend as sharded
-from replication.plan.room import SimulationSettings
+from replication.plan.hardware import SimulationSettings
 from replication.protocol import Backend
 from replication.simulation.world import ClusterSpec, World
 

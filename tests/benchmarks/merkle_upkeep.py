@@ -21,7 +21,7 @@ from replication.host.config import SYNC_OFF
 from replication.host.store import Store
 from replication.protocol import Effect, Instant, Membership, Put, Request, Send
 from replication.v1 import storage_pb2
-from tests.support.dynamo_cluster import WALL_NS, Disk
+from tests.support.harness.dynamo_cluster import WALL_NS, Disk
 
 NODES = ("n1", "n2", "n3")
 PUTS, BATCH, KEYS, ROUNDS = 6400, 64, 5000, 9

@@ -19,8 +19,8 @@ from tempfile import TemporaryDirectory
 from typing import Any
 
 from replication.analysis.findings import Verdict
-from replication.exchange.reading import parse_history
-from replication.exchange.transactions import find_transactions, judge_isolation
+from replication.formats.loader import parse_history
+from replication.formats.transactions import find_transactions, judge_isolation
 
 _CLIENTS, _KEYS, _WRITES_MAX = 30, 10, 32
 Plan = list[tuple[str, int, Any]]

@@ -6,8 +6,8 @@ from pathlib import Path
 from tempfile import TemporaryDirectory
 
 from replication.history.files import write_history
+from replication.plan.hardware import ClockSettings, Lognormal, NetworkSettings, SimulationSettings
 from replication.plan.model import FaultKind, PartitionShape, PlannedFault
-from replication.plan.room import ClockSettings, Lognormal, NetworkSettings, SimulationSettings
 from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.plans import MILLISECOND_NS, make_plan

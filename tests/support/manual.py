@@ -29,21 +29,22 @@ import click
 from click.testing import CliRunner
 
 from replication import api
-from replication.analysis import findings, headline
+from replication.analysis import findings
 from replication.analysis.checks import CHECKS
+from replication.analysis.headline import template
 from replication.backends.models import models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.batch.sweeps import CONTROL
 from replication.cli import main
 from replication.cluster import detached
 from replication.engines.engine import Host
-from replication.exchange.columns import ROLES
+from replication.formats.columns import ROLES
+from replication.fuzz import campaign
 from replication.host import store
 from replication.plan.fault_kinds import FaultKind
-from replication.plan.measures import MEASURES, Better, Unit
+from replication.plan.metrics import MEASURES, Better, Unit
 from replication.protocol import Backend, Family
 from replication.report import results_db
-from replication.swarm import campaign
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -386,7 +387,7 @@ def answers() -> Iterator[str]:
             overrides = [[], [CONTROL]] if scenario.plan.faults else [[]]
             wanted = [api.Virtual(api.load_scenario(source, changes), 1) for changes in overrides]
             run, *controls = api.simulate_each(wanted, runs=None)
-            control = controls[0].answer.removeprefix(headline.CONTROL) if controls else "no fault"
+            control = controls[0].answer.removeprefix(template.CONTROL) if controls else "no fault"
             rows.append((f"`{source}`", run.answer, control.strip()))
     return table(("scenario", "headline", "control run, without the faults"), rows)
 

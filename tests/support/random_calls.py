@@ -3,8 +3,8 @@
 from random import Random
 from typing import Any
 
-from replication.analysis.calls import Call
-from replication.analysis.models import UNREAD
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.objects.calls import Call
 from replication.history import Outcome
 
 

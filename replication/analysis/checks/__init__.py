@@ -19,7 +19,7 @@ from replication.analysis.checks import (
     elements,
     freshness,
     linearizability,
-    posts,
+    long_fork,
     sequential,
     sessions,
     transactions,
@@ -39,7 +39,7 @@ CHECKS: tuple[Check, ...] = (
     elements.ELEMENTS,
     elements.COUNTER,
     *accounts.CHECKS,
-    posts.CHECK,
+    long_fork.CHECK,
     transactions.CHECK,
 )
 

@@ -6,13 +6,13 @@ keys must satisfy it; the first read that does not is the witness.
 
 from collections.abc import Callable, Sequence
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.checks.transactions import holds, transactions
 from replication.analysis.findings import Finding, Verdict, Witness
+from replication.analysis.phrases import plural
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View
-from replication.analysis.words import plural
 from replication.history import Operation, Outcome, SeenVersion
 from replication.plan.pairs import is_on_call
 from replication.plan.transfers import BALANCE, balance
@@ -56,7 +56,7 @@ def _finding(
     """Return the finding; ``wrong`` has each violating transaction's first read and its result."""
     witnesses = [
         Witness(
-            f"{read.client} looked at {words.moment(view, read.invoke_ns)} and found {text}.",
+            f"{read.client} looked at {phrases.moment(view, read.invoke_ns)} and found {text}.",
             read.key,
             [read.index],
             read.invoke_ns,

@@ -31,11 +31,11 @@ from itertools import islice
 import numpy as np
 from numpy.typing import NDArray
 
-from replication.analysis import words
+from replication.analysis import phrases
+from replication.analysis.checks.lineage import Lineage
+from replication.analysis.checks.newest import Frontier, Newest
 from replication.analysis.checks.sessions import PROMISED
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.lineage import Lineage
-from replication.analysis.newest import Frontier, Newest
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View, begun, end_ns
 from replication.history import Operation, OperationKind, Outcome
@@ -248,7 +248,7 @@ def _judge(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
     else:
         judged, lacking = _lacking(view, order)
         verdict = Verdict.VIOLATED if lacking else Verdict.VALID
-        reads = words.plural(judged, "read")
+        reads = phrases.plural(judged, "read")
         summary = f"{len(lacking):,} of {reads} missed a write that they depend on"
         witnesses = [_witness(view, order, *pair) for pair in lacking[:WITNESSES_MAX]]
     return Finding(
@@ -350,21 +350,21 @@ def _lacks(judges: Lineage, order: Order, read: int, write: int) -> bool:
 
 
 def _circular(view: View, circle: list[Operation]) -> Witness:
-    steps = "; ".join(words.told(view, operation) for operation in circle)
+    steps = "; ".join(phrases.told(view, operation) for operation in circle)
     text = f"Each of these comes before the next, and the last before the first: {steps}."
-    return words.witness(text, circle, circle[0], circle[0].invoke_ns)
+    return phrases.witness(text, circle, circle[0], circle[0].invoke_ns)
 
 
 def _witness(view: View, order: Order, read_node: int, write_node: int) -> Witness:
     read, write = order.operations[read_node], order.operations[write_node]
     path = [order.operations[node] for node in order.path(write_node, read_node)]
-    reason = f"it depends on {words.write(view, write.write_id)}: {_how(view, path)}"
-    return words.missed(view, read, reason, [*path, *view.sources(read.seen)])
+    reason = f"it depends on {phrases.write(view, write.write_id)}: {_how(view, path)}"
+    return phrases.missed(view, read, reason, [*path, *view.sources(read.seen)])
 
 
 def _how(view: View, path: list[Operation]) -> str:
     """Describe the dependency path from the write to the read."""
-    steps = [words.told(view, operation) for operation in path[:-1]]
+    steps = [phrases.told(view, operation) for operation in path[:-1]]
     if len(steps) > _PATH_MAX:
         left_out = len(steps) - _PATH_MAX
         steps = [*steps[: _PATH_MAX // 2], f"{left_out} more", *steps[-_PATH_MAX // 2 :]]

@@ -25,11 +25,12 @@ lost in a conflict (``durability``).
 
 from itertools import pairwise
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.checks import elements
 from replication.analysis.checks.durability import lost_writes
+from replication.analysis.checks.lineage import covered_by, episodes, purged_deletes, replaced
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.lineage import covered_by, episodes, purged_deletes, replaced
+from replication.analysis.phrases import plural
 from replication.analysis.records.data import VanishedWrite
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
@@ -39,7 +40,6 @@ from replication.analysis.verdicts import (
     reads_show_writes,
 )
 from replication.analysis.view import View, end_ns, ended
-from replication.analysis.words import plural
 from replication.history import Operation, OperationKind, Outcome, SeenVersion
 
 UNREAD = "overwritten unread"  # the winner began later and had not read it
@@ -238,10 +238,10 @@ def _why(view: View, write: Operation, winner: str | None) -> str:
     if other is None:
         return f"{how} {winner}, which had not read it"
     if other.invoke_ns > end_ns(write):
-        after = words.duration_ns(other.invoke_ns - end_ns(write))
+        after = phrases.duration_ns(other.invoke_ns - end_ns(write))
         when = f"it began {after} after the acknowledgement"
     elif end_ns(other) < write.invoke_ns:
-        before = words.duration_ns(write.invoke_ns - end_ns(other))
+        before = phrases.duration_ns(write.invoke_ns - end_ns(other))
         when = f"it had even ended {before} before this write began, so clocks disagreed"
     else:
         when = "both were under way at once"
@@ -252,10 +252,10 @@ def _witness(view: View, write: Operation) -> Witness:
     loss = told(view, write)
     winner = view.writes.get(loss.winner or "")
     text = (
-        f"{words.made(view, write)} of {write.key} was "
-        f"{words.effect(view, write)} and vanished: {loss.why}."
+        f"{phrases.made(view, write)} of {write.key} was "
+        f"{phrases.effect(view, write)} and vanished: {loss.why}."
     )
-    return words.witness(text, [write, winner] if winner else [write], write)
+    return phrases.witness(text, [write, winner] if winner else [write], write)
 
 
 CHECK = Check(

@@ -1,11 +1,11 @@
 """Convergence: after healing, the replicas of every key became equal and stayed equal."""
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.findings import Finding, Verdict, Witness
+from replication.analysis.phrases import plural
 from replication.analysis.records.data import ConvergenceReport
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View
-from replication.analysis.words import plural
 from replication.history import ContentsSample
 
 ENTRY_BYTES = 200  # overhead per value: key, ids and causal context
@@ -64,20 +64,20 @@ def look(view: View) -> Finding:
         first = "when first compared, " if convergence.converged_ns == samples[0].time_ns else ""
         finding.summary = (
             f"{plural(convergence.keys, 'key')} equal on all owners {first}"
-            f"{words.duration_ns(convergence.after_heal_ns)} after healing"
+            f"{phrases.duration_ns(convergence.after_heal_ns)} after healing"
         )
     elif last.unreachable:
-        finding.summary = f"{words.listed(last.unreachable)} could not be asked at the end"
+        finding.summary = f"{phrases.listed(last.unreachable)} could not be asked at the end"
     else:
         watched_ns, needed_ns = last.time_ns - view.history.heal_ns, _transfer_ns(view)
         finding.summary = (
             f"{len(last.differing):,} of {plural(convergence.keys, 'key')} still differed "
-            f"{words.duration_ns(watched_ns)} after healing"
+            f"{phrases.duration_ns(watched_ns)} after healing"
         )
         if watched_ns < needed_ns:
             finding.coverage.notes.append(
                 f"at {view.history.promises.bytes_per_s:,} bytes per second all data takes "
-                f"{words.duration_ns(needed_ns)}: it may have been on its way"
+                f"{phrases.duration_ns(needed_ns)}: it may have been on its way"
             )
             return finding
         finding.verdict = Verdict.VIOLATED
@@ -105,13 +105,12 @@ def _transfer_ns(view: View) -> int:
 def _witness(view: View, key: str, at_ns: int) -> Witness:
     contents = [
         f"{replica.node} held "
-        + (words.versions(view, replica.versions) if replica.versions else "nothing")
+        + (phrases.versions(view, replica.versions) if replica.versions else "nothing")
         for replica in sorted(view.held.get(key, []), key=lambda replica: replica.node)
     ]
     description = "; ".join(contents) or "what they held is not recorded"
-    text = (
-        f"The replicas of {key} differed at {words.moment(view, at_ns)}. At the end {description}."
-    )
+    when = phrases.moment(view, at_ns)
+    text = f"The replicas of {key} differed at {when}. At the end {description}."
     return Witness(text, key, [], at_ns)
 
 

@@ -34,14 +34,14 @@ from collections.abc import Iterator
 from dataclasses import dataclass, field
 from itertools import groupby
 
-from replication.analysis import words
+from replication.analysis import phrases
+from replication.analysis.checks.lineage import Lineage, purged_deletes
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.lineage import Lineage, purged_deletes
-from replication.analysis.models import impossible
-from replication.analysis.rollbacks import rolled_back
+from replication.analysis.linearizability.models import impossible
+from replication.analysis.metrics.rollbacks import rolled_back
+from replication.analysis.phrases import plural
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, promises_durability
 from replication.analysis.view import View, ended
-from replication.analysis.words import plural
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
 _ROLLED_BACK = " A later leader lacked this write, or an earlier write of the same leader."
@@ -101,7 +101,7 @@ def look(view: View) -> Finding:
         reason = "no write was acknowledged: nothing can have been lost"
     elif fate.keys_not_looked_at:
         reason = (
-            f"{words.listed(fate.keys_not_looked_at)} could not be read at the end: whether "
+            f"{phrases.listed(fate.keys_not_looked_at)} could not be read at the end: whether "
             "acknowledged writes survived there is unknown"
         )
     covered.notes += [reason] if reason else []
@@ -284,27 +284,27 @@ def _witnesses(view: View, fate: _Fate) -> Iterator[Witness]:
         yield _visible(view, write)
     for delete, version in fate.resurrected[:WITNESSES_MAX]:
         text = (
-            f"{words.write(view, version.write_id)} of {version.key} can be read at the end, "
+            f"{phrases.write(view, version.write_id)} of {version.key} can be read at the end, "
             f"although {delete.client}'s delete {delete.write_id}, which had read it, was "
-            f"{words.effect(view, delete)}."
+            f"{phrases.effect(view, delete)}."
         )
-        yield words.witness(text, [version, delete], delete)
+        yield phrases.witness(text, [version, delete], delete)
     for key, write_id, holders in fate.nowhere[:WITNESSES_MAX]:
         reads = [read.index for read in _readers(view, key, write_id)]
-        text = f"No client ever wrote {write_id} to {key}, but {words.listed(holders)} had it."
+        text = f"No client ever wrote {write_id} to {key}, but {phrases.listed(holders)} had it."
         yield Witness(text, key, reads[:1])
 
 
 def _lost(view: View, write: Operation, finals: list[SeenVersion] | None) -> Witness:
     read_ns = [read.complete_ns or 0 for read in _readers(view, write.key, write.write_id)]
-    last_read = f" It was last read at {words.moment(view, max(read_ns))}." if read_ns else ""
+    last_read = f" It was last read at {phrases.moment(view, max(read_ns))}." if read_ns else ""
     text = (
-        f"{words.made(view, write)} of {write.key} was "
-        f"{words.effect(view, write)} and is lost{_left(view, write, finals)}."
+        f"{phrases.made(view, write)} of {write.key} was "
+        f"{phrases.effect(view, write)} and is lost{_left(view, write, finals)}."
         f"{last_read}{_truncated(view, write) or (_ROLLED_BACK if finals is None else '')}"
     )
     shown = [*view.sources(finals or ()), write, *view.final_reads.get(write.key, [])[:1]]
-    return words.witness(text, shown, write)
+    return phrases.witness(text, shown, write)
 
 
 def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str:
@@ -315,8 +315,8 @@ def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str
         return ": the key ends empty, and no delete explains that"
     verb = "was" if len(finals) == 1 else "were"
     return (
-        f": the key ends with {words.versions(view, finals)}, which {verb} there "
-        f"before {write.client} began to write at {words.moment(view, write.invoke_ns)}"
+        f": the key ends with {phrases.versions(view, finals)}, which {verb} there "
+        f"before {write.client} began to write at {phrases.moment(view, write.invoke_ns)}"
     )
 
 
@@ -324,7 +324,7 @@ def _truncated(view: View, write: Operation) -> str:
     """Return a sentence naming the node that truncated ``write`` from its log, if known."""
     for event in view.told("log_truncated"):
         if write.write_id in event.fields.get("write_ids", ()):
-            at = words.moment(view, event.time_ns)
+            at = phrases.moment(view, event.time_ns)
             known = [entry.get("write_id") for entry in event.fields.get("acknowledged", ())]
             how = "having acknowledged" if write.write_id in known else "never having committed"
             return f" {event.node} dropped it from its log at {at}, {how} it."
@@ -343,11 +343,11 @@ def _visible(view: View, write: Operation) -> Witness:
         if any(version.write_id == write.write_id for version in replica.versions)
     ]
     text = (
-        f"{words.write(view, write.write_id)} of {write.key} had failed with "
+        f"{phrases.write(view, write.write_id)} of {write.key} had failed with "
         f"{write.error or 'an error'}, which rules out that it ever takes effect, but "
-        f"{words.listed(holders)} still held it at the end."
+        f"{phrases.listed(holders)} still held it at the end."
     )
-    return words.witness(text, [write], write)
+    return phrases.witness(text, [write], write)
 
 
 CHECK = Check(

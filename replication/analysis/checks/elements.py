@@ -17,9 +17,10 @@ from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
 from itertools import pairwise
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.checks import convergence
 from replication.analysis.findings import Finding, Verdict, Witness
+from replication.analysis.phrases import plural
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -28,7 +29,6 @@ from replication.analysis.verdicts import (
     reads_show_writes,
 )
 from replication.analysis.view import View
-from replication.analysis.words import plural
 from replication.history import Operation, OperationKind, Outcome, Phase
 
 
@@ -261,7 +261,7 @@ def _witnesses(view: View, key: str, found: Elements) -> Iterator[Witness]:
     for addition, look in found.lost[:WITNESSES_MAX]:
         known = "read before"
         if addition.complete_ns is not None:
-            known = f"acknowledged at {words.moment(view, addition.complete_ns)}"
+            known = f"acknowledged at {phrases.moment(view, addition.complete_ns)}"
         what = f"lacked {addition.element}, which had been {known}, and no later read showed it"
         yield _told(view, key, look, what, addition.operation)
     for element, look in found.duplicated[:WITNESSES_MAX]:
@@ -276,8 +276,8 @@ def _witnesses(view: View, key: str, found: Elements) -> Iterator[Witness]:
 
 def _told(view: View, key: str, look: Look, what: str, *others: int) -> Witness:
     read = view.by_index[look.operation]
-    begun = words.moment(view, look.invoke_ns)
-    text = f"{read.client}'s read of {key}{words.served(read)}, begun at {begun}, {what}."
+    begun = phrases.moment(view, look.invoke_ns)
+    text = f"{read.client}'s read of {key}{phrases.served(read)}, begun at {begun}, {what}."
     return Witness(text, key, [*others, look.operation], look.invoke_ns)
 
 

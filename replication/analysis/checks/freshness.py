@@ -16,9 +16,9 @@ with a smaller quorum arrives later, by hinted handoff, and reads need not see i
 
 from collections.abc import Iterator
 
-from replication.analysis import words
+from replication.analysis import phrases
+from replication.analysis.checks.lineage import Latest, Lineage
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.lineage import Latest, Lineage
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -48,7 +48,7 @@ def look(view: View) -> Finding:
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if missed else Verdict.VALID,
-        f"{len(missed):,} of {words.plural(judged, 'read')} missed an acknowledged write",
+        f"{len(missed):,} of {phrases.plural(judged, 'read')} missed an acknowledged write",
         coverage(view, reads=True, judged=judged),
         [_witness(view, *pair) for pair in missed[:WITNESSES_MAX]],
         len(missed),
@@ -160,13 +160,13 @@ def _in_one_region(view: View, read: Operation, write: Operation) -> bool:
 
 
 def _witness(view: View, read: Operation, write: Operation) -> Witness:
-    why = f"{words.write(view, write.write_id)} had been {words.effect(view, write)}"
+    why = f"{phrases.write(view, write.write_id)} had been {phrases.effect(view, write)}"
     if not view.history.promises.one_order:
         n, r, w = view.history.promises.n, _claimed(view, read), _claimed(view, write)
         if _in_one_region(view, read, write):
             n = view.history.promises.n_per_region
         why += f"; R={r} and W={w} of N={n} replicas were claimed, so one of them had both"
-    return words.missed(view, read, why, [write])
+    return phrases.missed(view, read, why, [write])
 
 
 CHECK = Check(

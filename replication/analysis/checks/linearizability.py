@@ -12,9 +12,9 @@ from dataclasses import dataclass, replace
 from functools import partial
 from typing import TypeAlias
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.findings import Coverage, Finding, Verdict, Witness
-from replication.analysis.models import (
+from replication.analysis.linearizability.models import (
     INITIAL,
     impossible,
     refused,
@@ -22,7 +22,13 @@ from replication.analysis.models import (
     steps_of,
     version_read,
 )
-from replication.analysis.search import Budget, Order, no_order, search_each
+from replication.analysis.linearizability.search import Budget, Order, no_order, search_each
+from replication.analysis.linearizability.zones import (
+    INITIAL_VALUE,
+    RegisterColumns,
+    contradictions,
+)
+from replication.analysis.phrases import plural
 from replication.analysis.verdicts import (
     WITNESSES_MAX,
     Check,
@@ -31,8 +37,6 @@ from replication.analysis.verdicts import (
     reads_weaker,
 )
 from replication.analysis.view import NEVER, View, end_ns
-from replication.analysis.words import plural
-from replication.analysis.zones import INITIAL_VALUE, RegisterColumns, contradictions
 from replication.history import Operation, OperationKind, Outcome
 
 # A violation: time, key and a lazy witness, so that only the reported ones are formatted.
@@ -176,7 +180,7 @@ def _finding(covered: Coverage, judgement: _Judgement) -> Finding:
         verdict = Verdict.UNKNOWN
         summary = (
             f"the search gave up on {plural(len(judgement.undecided), 'key')} of "
-            f"{covered_copy.keys:,}: {words.listed(judgement.undecided)}"
+            f"{covered_copy.keys:,}: {phrases.listed(judgement.undecided)}"
         )
     else:
         verdict = Verdict.VALID
@@ -238,24 +242,24 @@ def _back_and_forth(view: View, one: _Value, other: _Value) -> Witness:
     proof = _ended_before(new.write, bad) or new.first
     shown = [bad, proof]
     text = (
-        f"{_read(view, bad)}, although {words.write(view, new.write_id)} had been "
-        f"{words.effect(view, proof)}."
+        f"{_read(view, bad)}, although {phrases.write(view, new.write_id)} had been "
+        f"{phrases.effect(view, proof)}."
     )
     if old.write_id is not None:
         write = view.writes[new.write_id or ""]
         later = write if _ended_before(old.first, write) else new.last
         earlier = _ended_before(old.write, later) or old.first
         shown += [earlier, later]
-        had_been = f"{old.write_id} had been {words.effect(view, earlier)}"
+        had_been = f"{old.write_id} had been {phrases.effect(view, earlier)}"
         began = f"before {later.client} began to"
-        at = f"{new.write_id} at {words.moment(view, later.invoke_ns)}"
+        at = f"{new.write_id} at {phrases.moment(view, later.invoke_ns)}"
         if later.kind is OperationKind.GET:
             text += (
                 f" But {had_been}, {began} read {at}: the key went from one to the other and back."
             )
         else:
             text += f" {new.write_id} is newer: {had_been}, {began} write {at}."
-    return words.witness(text, shown, bad)
+    return phrases.witness(text, shown, bad)
 
 
 def _ended_before(one: Operation | None, other: Operation) -> Operation | None:
@@ -266,33 +270,33 @@ def _ended_before(one: Operation | None, other: Operation) -> Operation | None:
 def _read(view: View, read: Operation) -> str:
     """Return "c3 read c1:17 (put 'v17') of k1 from n1 at 12.413 s"."""
     write_id = version_read(read)
-    what = "found nothing in" if write_id is None else f"read {words.write(view, write_id)} of"
-    begun, ended = (words.moment(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
+    what = "found nothing in" if write_id is None else f"read {phrases.write(view, write_id)} of"
+    begun, ended = (phrases.moment(view, at_ns) for at_ns in (read.invoke_ns, end_ns(read)))
     when = f"at {ended}" if begun == ended else f"between {begun} and {ended}"
-    return f"{read.client} {what} {read.key}{words.served(read)} {when}"
+    return f"{read.client} {what} {read.key}{phrases.served(read)} {when}"
 
 
 def _read_before_write(view: View, write: Operation, read: Operation) -> Witness:
-    began = f"before {write.client} began to write it at {words.moment(view, write.invoke_ns)}"
-    return words.witness(f"{_read(view, read)}, {began}.", [read, write], read)
+    began = f"before {write.client} began to write it at {phrases.moment(view, write.invoke_ns)}"
+    return phrases.witness(f"{_read(view, read)}, {began}.", [read, write], read)
 
 
 def _no_order(view: View, ordered: Sequence[Operation]) -> Witness:
     def held(state: int) -> str:
         writes = [operation for operation in ordered if operation.kind.is_write]
-        return "nothing" if state == INITIAL else words.write(view, writes[state].write_id)
+        return "nothing" if state == INITIAL else phrases.write(view, writes[state].write_id)
 
     on, describe, short = f" on {ordered[0].key}", partial(_told, view), partial(_short, view)
     text, shown, at_ns = no_order(ordered, *steps_of(view, ordered), on, describe, short, held)
-    return words.witness(text, shown, shown[0], at_ns)
+    return phrases.witness(text, shown, shown[0], at_ns)
 
 
 def _told(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
         return _read(view, operation)
-    at = f"{words.served(operation)} at {words.end(view, operation)}"
+    at = f"{phrases.served(operation)} at {phrases.end(view, operation)}"
     if refused(operation):
-        change = f"{words.quoted(operation.expected)} to {words.quoted(operation.value)}"
+        change = f"{phrases.quoted(operation.expected)} to {phrases.quoted(operation.value)}"
         return f"{operation.client} was refused{at} to change {operation.key} from {change}"
     return f"{_short(view, operation)} was acknowledged{at}"
 
@@ -301,9 +305,9 @@ def _short(view: View, operation: Operation) -> str:
     if operation.kind is OperationKind.GET:
         return f"{operation.client}'s read of {version_read(operation) or 'nothing'}"
     if operation.kind is OperationKind.COMPARE_AND_SET:
-        change = f"{words.quoted(operation.expected)} to {words.quoted(operation.value)}"
+        change = f"{phrases.quoted(operation.expected)} to {phrases.quoted(operation.value)}"
         return f"{operation.write_id} (compare-and-set from {change})"
-    return words.write(view, operation.write_id)
+    return phrases.write(view, operation.write_id)
 
 
 CHECK = Check(

@@ -17,12 +17,18 @@ from collections.abc import Iterator
 from graphlib import TopologicalSorter
 from heapq import heappop, heappush
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.checks.causal import Order, Writes, causal_order
 from replication.analysis.checks.linearizability import holds
 from replication.analysis.checks.sessions import PROMISED
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.models import Registers, impossible, refused, registers, version_read
+from replication.analysis.linearizability.models import (
+    Registers,
+    impossible,
+    refused,
+    registers,
+    version_read,
+)
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View
 from replication.history import Operation, OperationKind
@@ -48,7 +54,7 @@ def _judge(view: View) -> _Judged:
             impossible(view, *pair) for of_key in by_register.impossible.values() for pair in of_key
         ]
         witnesses.sort(key=lambda witness: witness.at_ns or 0)
-        reads = words.plural(by_register.impossible_count, "read")
+        reads = phrases.plural(by_register.impossible_count, "read")
         summary = f"{reads} returned what no single copy can hold"
         return Verdict.VIOLATED, summary, witnesses[:WITNESSES_MAX], by_register.impossible_count
     if holds(view):
@@ -71,7 +77,7 @@ def _saturated(view: View, found: Registers) -> _Judged:
     else:
         return Verdict.UNKNOWN, f"undecided after {_ROUNDS_MAX} rounds", [], 0
     if _explains(order):
-        operations = words.plural(len(order.operations), "operation")
+        operations = phrases.plural(len(order.operations), "operation")
         return Verdict.VALID, f"one order of {operations} explains every read", [], 0
     summary = "no order was found that explains every read, and none was ruled out"
     return Verdict.UNKNOWN, summary, [], 0
@@ -189,15 +195,15 @@ def _explains(order: Order) -> bool:
 
 def _circular(view: View, order: Order, circle: list[int]) -> _Judged:
     shown = [order.operations[node] for node in circle[:_CIRCLE_MAX]]
-    steps = "; ".join(words.told(view, operation) for operation in shown)
+    steps = "; ".join(phrases.told(view, operation) for operation in shown)
     rest = f"; and {len(circle) - len(shown)} more" if len(circle) > len(shown) else ""
     text = (
         "In every order that respects the order of each client, each of these comes before the "
         f"next, and the last before the first: {steps}{rest}."
     )
     at_ns = max((operation.complete_ns or operation.invoke_ns) for operation in shown)
-    witness = words.witness(text, shown, shown[-1], at_ns)
-    operations = words.plural(len(circle), "operation")
+    witness = phrases.witness(text, shown, shown[-1], at_ns)
+    operations = phrases.plural(len(circle), "operation")
     summary = f"{operations} form a cycle that no total order allows"
     return Verdict.VIOLATED, summary, [witness], 1
 

@@ -15,10 +15,10 @@ from collections.abc import Iterable, Iterator
 from dataclasses import dataclass
 from functools import partial
 
-from replication.analysis import words
+from replication.analysis import phrases
+from replication.analysis.checks.lineage import Latest, Lineage
+from replication.analysis.checks.newest import Newest
 from replication.analysis.findings import Finding, Verdict, Witness
-from replication.analysis.lineage import Latest, Lineage
-from replication.analysis.newest import Newest
 from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage
 from replication.analysis.view import View, begun, end_ns, ended
 from replication.history import Operation, Outcome
@@ -146,7 +146,7 @@ def _look(name: str, title: str, view: View) -> Finding:
         name,
         title,
         Verdict.VIOLATED if broken else Verdict.VALID,
-        f"{len(broken):,} of {words.plural(len(bound), 'read')} violated it",
+        f"{len(broken):,} of {phrases.plural(len(bound), 'read')} violated it",
         coverage(view, reads=True, judged=len(bound)),
         [_witness(view, name, violation) for violation in broken[:WITNESSES_MAX]],
         len(broken),
@@ -156,22 +156,22 @@ def _look(name: str, title: str, view: View) -> Finding:
 
 
 def _witness(view: View, name: str, broken: Broken) -> Witness:
-    missed, through = words.write(view, broken.missed.write_id), broken.through
+    missed, through = phrases.write(view, broken.missed.write_id), broken.through
     match name:
         case "read-your-writes":
-            why = f"its own {missed} had been {words.effect(view, broken.missed)}"
+            why = f"its own {missed} had been {phrases.effect(view, broken.missed)}"
         case "monotonic-reads":
             why = f"it had {_saw(view, through[0], missed)}"
         case _:
             shown, write, *known = through
-            seen = _saw(view, shown, words.write(view, write.write_id))
+            seen = _saw(view, shown, phrases.write(view, write.write_id))
             did = _saw(view, known[0], missed) if known else f"written {missed}"
             why = f"it had {seen}, and {write.client} had {did} before that"
-    return words.missed(view, broken.read, why, [broken.missed, *through])
+    return phrases.missed(view, broken.read, why, [broken.missed, *through])
 
 
 def _saw(view: View, read: Operation, what: str) -> str:
-    return f"read {what} of {read.key}{words.served(read)} by {words.end(view, read)}"
+    return f"read {what} of {read.key}{phrases.served(read)} by {phrases.end(view, read)}"
 
 
 CHECKS = tuple(

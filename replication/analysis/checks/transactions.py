@@ -7,9 +7,9 @@ checked as if it had committed.
 
 from collections.abc import Iterable, Sequence
 
-from replication.analysis import words
+from replication.analysis import phrases
 from replication.analysis.findings import Finding, Verdict
-from replication.analysis.models import UNREAD
+from replication.analysis.linearizability.models import UNREAD
 from replication.analysis.transactions.history import READ, WRITE, Action, Transaction, Transactions
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.levels import judge_transactions
@@ -97,7 +97,7 @@ def _transaction(view: View, operations: Sequence[Operation]) -> Transaction:
         max(ends) if known else NEVER,
         outcome,
         first.index,
-        who=f"{first.client} at {words.moment(view, first.invoke_ns)}",
+        who=f"{first.client} at {phrases.moment(view, first.invoke_ns)}",
     )
 
 

@@ -16,9 +16,9 @@ from functools import partial
 from heapq import heappop, heappush
 from itertools import accumulate
 
-from replication.analysis.calls import Call, Told, begun, ended_before, lines, told, witness
 from replication.analysis.findings import Witness
-from replication.analysis.values import in_words
+from replication.analysis.objects.calls import Call, Told, begun, ended_before, lines, told, witness
+from replication.analysis.objects.values import in_words
 from replication.analysis.view import NEVER
 
 _BEGINS, _ENDS = 0, 1  # at equal times invocations sort first: intervals are closed

@@ -7,9 +7,9 @@ from collections.abc import Hashable, Iterable, Sequence
 from functools import partial
 from typing import Any
 
-from replication.analysis.calls import Call, Told, lines, on, told, who, witness
 from replication.analysis.findings import Witness
-from replication.analysis.values import in_words
+from replication.analysis.objects.calls import Call, Told, lines, on, told, who, witness
+from replication.analysis.objects.values import in_words
 from replication.history import Outcome
 
 

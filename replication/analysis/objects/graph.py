@@ -11,7 +11,7 @@ from dataclasses import dataclass, field
 from graphlib import CycleError, TopologicalSorter
 from typing import Any
 
-from replication.analysis.calls import Call, begun, ended_before
+from replication.analysis.objects.calls import Call, begun, ended_before
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 

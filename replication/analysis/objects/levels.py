@@ -20,9 +20,8 @@ from collections.abc import Callable, Hashable, Iterator, Sequence
 from itertools import pairwise
 from typing import Any
 
-from replication.analysis.calls import Call, begun, told, who, witness
 from replication.analysis.findings import Verdict, Witness
-from replication.analysis.objects.explaining import explains
+from replication.analysis.objects.calls import Call, begun, told, who, witness
 from replication.analysis.objects.graph import (
     FromNowhereError,
     Graph,
@@ -30,6 +29,7 @@ from replication.analysis.objects.graph import (
     graph_of,
     numbers,
 )
+from replication.analysis.objects.greedy_order import explains
 from replication.history import Outcome
 
 LINEARIZABLE, SEQUENTIAL, CAUSAL = "linearizable", "sequential", "causal"

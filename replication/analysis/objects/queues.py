@@ -11,9 +11,9 @@ from collections.abc import Hashable, Sequence
 from functools import partial
 from heapq import heappop, heappush
 
-from replication.analysis.calls import Call, Told, begun, lines, told, witness
 from replication.analysis.findings import Witness
-from replication.analysis.values import in_words
+from replication.analysis.objects.calls import Call, Told, begun, lines, told, witness
+from replication.analysis.objects.values import in_words
 from replication.analysis.view import NEVER
 from replication.history import Outcome
 

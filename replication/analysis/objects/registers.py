@@ -5,7 +5,13 @@ from collections.abc import Hashable, Iterator, Sequence
 from dataclasses import dataclass
 from functools import partial
 
-from replication.analysis.calls import (
+from replication.analysis.findings import Witness
+from replication.analysis.linearizability.zones import (
+    INITIAL_VALUE,
+    RegisterColumns,
+    contradictions,
+)
+from replication.analysis.objects.calls import (
     Call,
     Told,
     begun,
@@ -15,10 +21,8 @@ from replication.analysis.calls import (
     who,
     witness,
 )
-from replication.analysis.findings import Witness
-from replication.analysis.values import in_words
+from replication.analysis.objects.values import in_words
 from replication.analysis.view import NEVER
-from replication.analysis.zones import INITIAL_VALUE, RegisterColumns, contradictions
 from replication.history import Outcome
 
 

@@ -7,11 +7,11 @@ from collections.abc import Hashable, Iterable, Sequence
 from functools import partial
 from itertools import groupby
 
-from replication.analysis.calls import Call, Told, begun, witness
 from replication.analysis.findings import Witness
+from replication.analysis.objects.calls import Call, Told, begun, witness
 from replication.analysis.objects.elements import Added, contradiction, read_of
-from replication.analysis.objects.placing import Placing
-from replication.analysis.values import in_words
+from replication.analysis.objects.real_time import Placing
+from replication.analysis.objects.values import in_words
 
 
 def judge(calls: Sequence[Call], start: Iterable[Hashable]) -> tuple[bool, Told | None]:

@@ -3,7 +3,7 @@
 from dataclasses import dataclass, field
 from typing import Any
 
-from replication.analysis.records.pictures import SpaceTime
+from replication.analysis.records.diagrams import SpaceTime
 
 
 @dataclass(slots=True)

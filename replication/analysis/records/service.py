@@ -2,7 +2,7 @@
 
 from dataclasses import dataclass, field
 
-from replication.analysis.records.pictures import FailoverPicture
+from replication.analysis.records.diagrams import FailoverPicture
 
 
 @dataclass(slots=True)
@@ -124,7 +124,7 @@ class FailoverStep:
 
 @dataclass(slots=True)
 class FailoverPrediction:
-    """Failover times predicted from the timeouts (``replication.analysis.failover``)."""
+    """Failover times predicted from the timeouts (``replication.analysis.metrics.failover``)."""
 
     detected_ns: int  # predicted mean time to detect the leader's failure
     detected_low_ns: int  # 5th percentile of the predicted detection time

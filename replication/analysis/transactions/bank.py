@@ -8,12 +8,12 @@ the other. So this tests snapshot isolation without unique written values, as in
 from collections.abc import Hashable, Mapping, Sequence
 from typing import Any
 
-from replication.analysis.calls import Call, Calls, lines, who
 from replication.analysis.findings import Coverage, Verdict, Witness
+from replication.analysis.objects.calls import Call, Calls, lines, who
+from replication.analysis.objects.values import in_words, is_number
+from replication.analysis.phrases import plural
 from replication.analysis.transactions.isolation import LEVELS, Level, TransactionFinding
-from replication.analysis.values import in_words, is_number
 from replication.analysis.verdicts import WITNESSES_MAX, conclude_file
-from replication.analysis.words import plural
 from replication.history import Outcome
 
 

@@ -18,7 +18,9 @@ from collections.abc import Hashable, Mapping
 from typing import Any
 
 from replication.analysis.findings import Coverage, Verdict
-from replication.analysis.models import UNREAD
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.objects.values import in_words
+from replication.analysis.transactions.descriptions import Teller, in_one_order
 from replication.analysis.transactions.history import (
     APPEND,
     READ,
@@ -32,8 +34,6 @@ from replication.analysis.transactions.history import (
 from replication.analysis.transactions.isolation import LEVELS, Level, TransactionFinding
 from replication.analysis.transactions.list_levels import judge_lists
 from replication.analysis.transactions.register_levels import judge_registers
-from replication.analysis.transactions.words import Teller, in_one_order
-from replication.analysis.values import in_words
 from replication.analysis.verdicts import WITNESSES_MAX, conclude_file
 from replication.errors import ConfigError
 

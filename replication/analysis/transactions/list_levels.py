@@ -8,9 +8,9 @@ from typing import Any
 
 import numpy as np
 
-from replication.analysis.models import UNREAD
-from replication.analysis.transactions.choices import Question, answer
+from replication.analysis.linearizability.models import UNREAD
 from replication.analysis.transactions.cycles import against_time, shortest_cycle
+from replication.analysis.transactions.descriptions import there_before
 from replication.analysis.transactions.graph import (
     Graph,
     Ints,
@@ -31,8 +31,8 @@ from replication.analysis.transactions.history import (
 )
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.lists import Facts, infer
+from replication.analysis.transactions.solver import Question, answer
 from replication.analysis.transactions.versions import Versions
-from replication.analysis.transactions.words import there_before
 from replication.history import Outcome
 
 # Size limits of the search for an order of unobserved appends.

@@ -12,7 +12,8 @@ from typing import Any, TypeAlias
 
 import numpy as np
 
-from replication.analysis.models import UNREAD
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.objects.values import in_words
 from replication.analysis.transactions.history import (
     APPEND,
     Action,
@@ -21,7 +22,6 @@ from replication.analysis.transactions.history import (
 )
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.versions import Versions
-from replication.analysis.values import in_words
 from replication.history import Outcome
 
 Elements: TypeAlias = tuple[Any, ...]

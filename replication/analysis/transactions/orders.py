@@ -12,13 +12,6 @@ from dataclasses import dataclass, field
 
 import numpy as np
 
-from replication.analysis.transactions.choices import (
-    Answer,
-    Pair,
-    Passed,
-    Question,
-    answer,
-)
 from replication.analysis.transactions.cycles import Step, against_time, shortest_cycle
 from replication.analysis.transactions.graph import (
     Graph,
@@ -33,6 +26,13 @@ from replication.analysis.transactions.graph import (
 )
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.registers import INITIAL, Registers
+from replication.analysis.transactions.solver import (
+    Answer,
+    Pair,
+    Passed,
+    Question,
+    answer,
+)
 
 _ROUNDS_MAX = 20
 _TOGETHER_MAX = 500  # transactions in one subproblem, as a last resort

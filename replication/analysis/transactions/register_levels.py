@@ -7,12 +7,12 @@ from typing import Any
 import numpy as np
 
 from replication.analysis.transactions.cycles import shortest_cycle
+from replication.analysis.transactions.descriptions import there_before
 from replication.analysis.transactions.graph import Graph, Ints, Kind, joined, strong
 from replication.analysis.transactions.history import Anomaly, Cycle, Judgement, Transactions
 from replication.analysis.transactions.isolation import Level
 from replication.analysis.transactions.orders import Orders, Settled
 from replication.analysis.transactions.registers import INITIAL, Registers
-from replication.analysis.transactions.words import there_before
 
 _BY_ORDER = (Level.STRICT_SERIALIZABLE, Level.SERIALIZABLE, Level.SNAPSHOT_ISOLATION)
 

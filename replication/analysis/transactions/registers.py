@@ -10,13 +10,13 @@ from typing import Any
 
 import numpy as np
 
-from replication.analysis.models import UNREAD
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.objects.values import in_words
 from replication.analysis.transactions.graph import Ints
-from replication.analysis.transactions.guess import Written, ranks
 from replication.analysis.transactions.history import READ, Action, Anomaly, Transactions
 from replication.analysis.transactions.isolation import Level
+from replication.analysis.transactions.order_estimate import Written, ranks
 from replication.analysis.transactions.versions import Versions
-from replication.analysis.values import in_words
 from replication.history import Outcome
 
 INITIAL = -1  # the version before any write

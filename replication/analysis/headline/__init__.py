@@ -1,0 +1,1 @@
+"""The headline of a run: the scenario's answer template, filled from the findings."""

@@ -1,0 +1,36 @@
+"""Results that belong in the headline whatever the scenario asks: data loss and violations."""
+
+from collections.abc import Iterator, Mapping
+
+from replication.analysis.findings import SideFindings, Verdict
+from replication.analysis.headline.losses import (
+    counted,
+    unreported_anomalies,
+    unreported_lost_writes,
+)
+from replication.analysis.metrics.lookup import measure
+
+
+def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
+    """Yield sentences on data loss and violations, even if the template omits them."""
+    for side in sides.values():
+        harm = list(_harm(template, side))
+        if phrases := [*harm, *unreported_anomalies(template, side)]:
+            yield f"{side.title} {' and '.join(phrases)}."
+        violated = [
+            finding.title
+            for finding in side.findings.values()
+            if finding.promised and finding.verdict is Verdict.VIOLATED
+        ]
+        if violated and not harm:
+            yield f"{side.title} broke a promise: {violated[0][:1].lower()}{violated[0][1:]}."
+        if not side.operations.get("ok"):
+            yield f"{side.title} acknowledged nothing."
+
+
+def _harm(template: str, side: SideFindings) -> Iterator[str]:
+    """Yield phrases for the side's lost writes and stale reads that the template omits."""
+    yield from unreported_lost_writes(template, side)
+    stale = measure(side, "stale-reads") or 0
+    if stale and "{stale-reads" not in template:
+        yield f"returned {counted(stale, 'stale read')}"

@@ -1,0 +1,1 @@
+"""Linearizability algorithms, shared by the checks of runs and of imported histories."""

@@ -1,0 +1,1 @@
+"""Metrics computed from a history: latency, outages, failovers, conflicts and staleness."""

@@ -1,0 +1,348 @@
+"""The conflict report of one side: concurrent writes, siblings and lost data.
+
+Two writes are concurrent if neither writer had seen the other's write. If the store keeps siblings,
+a version exists until a write that had read it completes. A write that begins before that without
+having read the version forms a concurrent pair with it, even if they do not overlap in time. If
+puts overwrite unconditionally (total order per key, last-write-wins), only writes that overlap in
+time form a pair: a later write is a plain overwrite.
+"""
+
+from bisect import bisect_right
+from collections import Counter
+from collections.abc import Iterator, Sequence
+from dataclasses import dataclass, field
+from typing import Any
+
+from replication.analysis.checks import conflicts, convergence
+from replication.analysis.checks.lineage import (
+    Episode,
+    accepted_writes,
+    covered_by,
+    ending,
+    endings,
+    episodes,
+    left,
+    undone_deletes,
+)
+from replication.analysis.metrics.background import repairs
+from replication.analysis.metrics.diagrams import space_time
+from replication.analysis.metrics.losses import lost_updates, lost_writes, lww_discarded
+from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.records.data import (
+    AppearedWrite,
+    ConcurrentPair,
+    Conflict,
+    ConflictingKey,
+    ConflictLedger,
+    PairedWrite,
+)
+from replication.analysis.view import NEVER, View, begun, end_ns
+from replication.history import Operation, Outcome, SeenVersion
+
+TOLD_MAX = 100  # entries in each list of the report
+KEYS_MAX = 10
+OPEN_SETS_POINTS = 300
+# Unreplaced writes tracked per key; beyond that, only the newest are compared.
+STANDING_MAX = 200
+WALK_MAX = 512
+
+
+def ledger(view: View) -> ConflictLedger:
+    sibling_sets = view.once(episodes)
+    vanished_writes = view.once(conflicts.vanished)
+    vanished = [conflicts.told(view, write) for write in vanished_writes]
+    appeared = _appeared(view)
+    set_endings = list(endings(view))
+    worst = _conflicting_keys(view, vanished_writes, appeared)
+    updates = len(view.once(lost_updates)) if conflicts.is_read_modify_write(view) else None
+    return ConflictLedger(
+        concurrent_writes=sum(len(of_key.overlapping) for of_key in view.once(pairs).values()),
+        sibling_sets=len(sibling_sets.kept),
+        siblings_at_end=sum(_has_siblings(view, key) for key in view.by_key),
+        sibling_count_max=max(sibling_sets.largest, 1),
+        resolved=sum(
+            episode.resolved_by is not None and not left(view, episode)
+            for episode in sibling_sets.kept
+        ),
+        dropped_by_timestamp=len(sibling_sets.dropped),
+        read_repairs=len(view.told("read_repaired")),
+        lost_count=len(view.once(lost_writes)),
+        lost_update_count=updates,
+        lww_discarded_count=len(view.once(lww_discarded)),
+        vanished=vanished[:TOLD_MAX],
+        vanished_count=len(vanished_writes) if conflicts.can_vanish(view) else None,
+        conflicts=[
+            Conflict(
+                episode.key,
+                episode.at_ns,
+                episode.node,
+                [_version(view, version) for version in episode.versions.values()],
+                *ending(view, episode),
+            )
+            for episode in sibling_sets.found[:TOLD_MAX]
+        ],
+        pair_count=sum(of_key.count for of_key in view.once(pairs).values()),
+        pairs=_told_pairs(view),
+        ended=dict(Counter(way for way, _, _ in set_endings)),
+        resolvers=dict(Counter(client for _, client, _ in set_endings if client).most_common()),
+        vanished_by_cause=dict(Counter(write.cause for write in vanished).most_common()),
+        failed_visible=sum(write.outcome is Outcome.FAIL for write in appeared),
+        unknown_visible=sum(write.outcome is Outcome.UNKNOWN for write in appeared),
+        appeared=[
+            AppearedWrite(
+                write.write_id or "",
+                write.key,
+                write.outcome.value,
+                write.error,
+                write.complete_ns,
+                view.first_seen_ns.get(write.write_id or ""),
+            )
+            for write in appeared[:TOLD_MAX]
+        ],
+        worst_keys=worst,
+        open_sets=_open_sets(view, [span for _, _, span in set_endings]),
+        repairs=repairs(view),
+        space_time=next(
+            (
+                space_time(view, stats.key, *_moment(view, stats.key, vanished_writes))
+                for stats in worst
+            ),
+            None,
+        ),
+    )
+
+
+def _appeared(view: View) -> list[Operation]:
+    """Return the writes that took effect without an acknowledgement.
+
+    Failed writes come first, since they violate a guarantee. Unknown ones may legally take effect.
+    """
+    writes = [
+        write
+        for write_id, write in view.writes.items()
+        if write.outcome is not Outcome.OK
+        and (write_id in view.final_ids or write_id in view.first_seen_ns)
+    ]
+    return sorted(writes, key=lambda write: (write.outcome is not Outcome.FAIL, write.invoke_ns))
+
+
+def _open_sets(view: View, spans: Sequence[tuple[int, int | None]]) -> list[tuple[int, int]]:
+    """Return how many sibling sets existed, at even intervals."""
+    history = view.history
+    start_ns, end_ns = history.load_start_ns, history.settle_end_ns
+    if not spans or end_ns <= start_ns:
+        return []
+    begins = sorted(begin for begin, _ in spans)
+    ends = sorted(end for _, end in spans if end is not None)
+    span_ns, points = end_ns - start_ns, OPEN_SETS_POINTS
+    times_ns = [start_ns + span_ns * number // points for number in range(points + 1)]
+    return [(at_ns, bisect_right(begins, at_ns) - bisect_right(ends, at_ns)) for at_ns in times_ns]
+
+
+def _has_siblings(view: View, key: str) -> bool:
+    """Return whether a reader or an owner sees more than one version at the end."""
+    return any(len(read.seen) > 1 for read in view.final_reads.get(key, ())) or any(
+        len(contents.versions) > 1 for contents in view.held.get(key, ())
+    )
+
+
+def _version(view: View, seen: SeenVersion) -> dict[str, Any]:
+    write = view.writes.get(seen.write_id)
+    version = {"write_id": seen.write_id, "dot": seen.dot, "tombstone": seen.tombstone}
+    if write is None:
+        return {**version, "client": None, "value": None, "node": None}
+    return {
+        **version,
+        "dot": seen.dot or write.dot,
+        "client": write.client,
+        "value": write.value,
+        "node": write.node,
+        "outcome": write.outcome.value,
+    }
+
+
+@dataclass(slots=True)
+class PairsOfKey:
+    """A key's concurrent pairs: their count, the first few, and writes that overlapped in time."""
+
+    count: int = 0
+    first: list[tuple[Operation, Operation]] = field(default_factory=list)
+    overlapping: set[int] = field(default_factory=set)  # indexes of acknowledged writes
+
+
+def pairs(view: View) -> dict[str, PairsOfKey]:
+    """Return the pairs by key, in order of time; call through ``View.once``."""
+    by_key: dict[str, PairsOfKey] = {}
+    for key in view.by_key:
+        for one, other in _pairs_of_key(view, key):
+            of_key = by_key.setdefault(key, PairsOfKey())
+            of_key.count += 1
+            if of_key.count <= TOLD_MAX:
+                of_key.first.append((one, other))
+            both = one.outcome is Outcome.OK and other.outcome is Outcome.OK
+            if both and one.client != other.client and end_ns(one) >= other.invoke_ns:
+                of_key.overlapping |= {one.index, other.index}
+    return by_key
+
+
+def _pairs_of_key(view: View, key: str) -> Iterator[tuple[Operation, Operation]]:
+    keeps_siblings = view.history.promises.keeps_siblings
+    current: list[tuple[int, Operation]] = []  # (time of replacement, write)
+    for write in view.by_key[key]:
+        if write.write_id not in view.once(accepted_writes):
+            continue
+        current = [entry for entry in current if entry[0] >= write.invoke_ns][-STANDING_MAX:]
+        if current:
+            seen = _seen_by(view, write, min(other.invoke_ns for _, other in current))
+            for _, other in current:
+                # A client has one operation in progress, so its own writes never overlap.
+                if (keeps_siblings or other.client != write.client) and other.write_id not in seen:
+                    yield other, write
+        current.append((_replaced_ns(view, write), write))
+
+
+def _seen_by(view: View, write: Operation, since_ns: int) -> set[str]:
+    """Return the ids of the writes in the causal context of ``write``, transitively.
+
+    Writes before ``since_ns`` are ignored. After ``WALK_MAX`` writes the walk ends, and the rest
+    counts as not seen.
+    """
+    seen: set[str] = set()
+    waiting = list(write.based_on)
+    while waiting and len(seen) < WALK_MAX:
+        write_id = waiting.pop()
+        if write_id in seen:
+            continue
+        seen.add(write_id)
+        covered = view.writes.get(write_id)
+        if covered is not None and covered.invoke_ns > since_ns:
+            waiting += covered.based_on
+    return seen
+
+
+def _replaced_ns(view: View, write: Operation) -> int:
+    """Return when a write was superseded if siblings are kept, otherwise when it completed."""
+    if not view.history.promises.keeps_siblings:
+        return end_ns(write)
+    successors = view.once(covered_by).get(write.write_id or "", ())
+    return min((end_ns(successor) for successor in successors), default=NEVER)
+
+
+def _told_pairs(view: View) -> list[ConcurrentPair]:
+    """Return the first concurrent pairs, each with both writes and its resolution."""
+    episode_of: dict[str, Episode] = {}
+    for episode in view.once(episodes).found:
+        for write_id in episode.versions:
+            episode_of.setdefault(write_id, episode)
+    all_pairs = [pair for of_key in view.once(pairs).values() for pair in of_key.first]
+    all_pairs.sort(key=lambda pair: (begun(pair[1]), pair[0].index))
+    return [
+        ConcurrentPair(
+            first.key,
+            _paired(first),
+            _paired(second),
+            second.invoke_ns - end_ns(first) if end_ns(first) < second.invoke_ns else None,
+            _became(view, episode_of, first.write_id or "", second.write_id or ""),
+        )
+        for first, second in all_pairs[:TOLD_MAX]
+    ]
+
+
+def _paired(write: Operation) -> PairedWrite:
+    return PairedWrite(
+        write.write_id or "",
+        write.node,
+        write.invoke_ns,
+        write.complete_ns,
+        write.outcome.value,
+        list(write.based_on),
+    )
+
+
+def _became(view: View, episode_of: dict[str, Episode], one: str, other: str) -> str:
+    if view.history.promises.one_order:
+        return "one order: one replaced the other"
+    dropped = view.once(episodes).dropped
+    for loser, winner in ((one, other), (other, one)):
+        if dropped.get(loser) == winner:
+            return f"{loser} dropped by timestamp for {winner}"
+    episode = episode_of.get(one)
+    if episode is not None and other in episode.versions and episode.dropped_by is None:
+        return f"siblings, {ending(view, episode)[0]}"
+    for write_id in (one, other):
+        successors = view.once(covered_by).get(write_id)
+        if successors:
+            return f"never met: {min(successors, key=end_ns).write_id} had replaced {write_id}"
+    if dropped.keys() & {one, other}:
+        return "one dropped by timestamp for a third"
+    return "not seen together"
+
+
+def _conflicting_keys(
+    view: View, vanished: list[Operation], appeared: list[Operation]
+) -> list[ConflictingKey]:
+    """Return the worst keys first: by lost or resurrected writes, then stale reads and siblings."""
+    by_key: dict[str, ConflictingKey] = {}
+
+    def of(key: str) -> ConflictingKey:
+        return by_key.setdefault(key, ConflictingKey(key))
+
+    for key, of_key in view.once(pairs).items():
+        of(key).pairs = of_key.count
+    for episode in view.once(episodes).kept:
+        stats = of(episode.key)
+        stats.sibling_sets += 1
+        stats.sibling_count_max = max(stats.sibling_count_max, episode.largest)
+    for name, keys in (
+        ("vanished", [write.key for write in vanished]),
+        ("appeared", [write.key for write in appeared]),
+        ("stale_reads", [read.key for read, _ in view.once(stale_reads)]),
+        ("undone", [event.fields["key"] for event in view.once(undone_deletes)]),
+    ):
+        for key, count in Counter(keys).items():
+            setattr(of(key), name, count)
+    for key in view.once(convergence.report).differing_at_end:
+        of(key).differs = True
+    # With a total order per key, overlapping puts alone are not a conflict.
+    ignored_counts = 1 if view.history.promises.one_order else 0
+    affected = [stats for stats in by_key.values() if any(_suffering(stats)[ignored_counts:])]
+    affected.sort(key=lambda stats: ([-count for count in _suffering(stats)[::-1]], stats.key))
+    return affected[:KEYS_MAX]
+
+
+def _suffering(each: ConflictingKey) -> tuple[int, ...]:
+    """Return the counts by which keys are ranked, the most severe last."""
+    return (
+        each.pairs,
+        each.sibling_count_max,
+        each.stale_reads,
+        each.appeared,
+        int(each.differs),
+        each.undone,
+        each.vanished,
+    )
+
+
+def _moment(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
+    """Return the time of a key's most notable anomaly, and a caption that describes it."""
+    for event in view.once(undone_deletes):
+        if event.fields["key"] == key:
+            return event.time_ns, "a deleted version came back here"
+    for write in vanished:
+        if write.key == key:
+            return write.invoke_ns, f"{write.write_id} was acknowledged here and vanished"
+    for read, _ in view.once(stale_reads):
+        if read.key == key:
+            return read.invoke_ns, f"{read.client} read a replaced version here"
+    key_episodes = [episode for episode in view.once(episodes).found if episode.key == key]
+    if key_episodes:
+        versions = max(key_episodes, key=lambda episode: episode.largest).versions
+        begins = [
+            view.writes[write_id].invoke_ns for write_id in versions if write_id in view.writes
+        ]
+        at_ns = min(begins, default=view.history.load_start_ns)
+        return at_ns, "it held the most siblings here"
+    paired = view.once(pairs).get(key)
+    if paired is not None:
+        return paired.first[0][0].invoke_ns, "it was written twice at once here"
+    return view.by_key[key][0].invoke_ns, "its replicas differed at the end"

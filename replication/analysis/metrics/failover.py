@@ -1,0 +1,481 @@
+"""Failover reports: the recovery steps after each fault, and the time that the timeouts predict.
+
+There is one report per kill, stop, restart, pause and partition, and for any other fault that
+causes a leader change. A leaderless side has no elections, so its report has fewer steps.
+
+- *detected*: another node starts the first election after the fault, pre-votes included; on a
+  leaderless side, an unaffected node suspects an affected one.
+- *elected*: a node becomes leader in a higher term than the leader at the time of the fault.
+- *clients redirected*: a client sends the first operation that the new leader serves.
+- *first acknowledged write*: the first write to complete in the new term; without an election, the
+  first that was invoked after the fault. A response that was in flight at the time of the fault
+  does not prove recovery.
+- *back to 95 %*: the service is back to 95 % of its level before the fault (``recovery``).
+
+**Prediction.** A leader failure is detected when the first follower times out. Each of the k
+followers draws its timeout uniformly from [min, max) when it last hears from the leader (Raft
+§5.2), so the first timeout expires after min + (max - min) / (k + 1) on average. If ``priority``
+makes some followers wait longer, only those with the shortest wait count.
+
+The leader's last message was its last heartbeat or its last write, whichever was later. The time
+since a heartbeat is uniform in [0, heartbeat), and the time since a write is exponential with the
+mean gap between writes. Their minimum is approximated as uniform with the same mean.
+
+If a leader can send but not receive, its followers do not time out. With check-quorum or a lease it
+steps down after that interval, and the followers' timeouts run from then on.
+"""
+
+from collections.abc import Sequence
+from dataclasses import dataclass
+from itertools import pairwise
+from math import exp
+
+import numpy as np
+from numpy.typing import NDArray
+
+from replication.analysis import phrases
+from replication.analysis.checks.durability import dropped_writes
+from replication.analysis.metrics import diagrams
+from replication.analysis.metrics.latency import nearest_rank
+from replication.analysis.metrics.leadership import (
+    Turn,
+    disables,
+    elections,
+    lasts_at,
+    roles,
+    struck_nodes,
+)
+from replication.analysis.metrics.outages import outages
+from replication.analysis.records.service import (
+    Failover,
+    FailoverPrediction,
+    FailoverStep,
+    PartitionSide,
+)
+from replication.analysis.view import FAIL, OK, UNKNOWN, Mask, Times, View, Window, end_ns, ended
+from replication.history import NodeEvent, Operation, Outcome
+
+RATE_NS = 2_000_000_000  # interval before the fault over which the write rate is measured
+PICTURES_MAX = 6  # only the first faults get a diagram; each adds 100 kB to the HTML report
+DROPPED_MAX = 1_000  # ids of dropped writes listed in a report
+
+
+def detection_ns(
+    timeout_min_ns: int, timeout_max_ns: int, unheard_ns: float, followers: int
+) -> tuple[float, float, float]:
+    """Return the failure detection time: its mean, 5th percentile and 95th percentile.
+
+    The detection time is M - H, where M is the minimum of ``followers`` draws from [min, max) and H
+    is uniform in [0, unheard).
+    """
+    width_ns, draws = max(timeout_max_ns - timeout_min_ns, 1e-9), followers + 1
+
+    def area(until: NDArray[np.float64]) -> NDArray[np.float64]:
+        """Return the integral of P(M <= m) = 1 - (1 - z)^k for m up to each value of ``until``."""
+        z = np.clip((until - timeout_min_ns) / width_ns, 0, 1)
+        beyond = np.maximum(until - timeout_max_ns, 0)
+        return width_ns * (z - (1 - (1 - z) ** draws) / draws) + beyond
+
+    after = np.linspace(timeout_min_ns - unheard_ns, timeout_max_ns, 10_000)
+    cdf = (area(after + unheard_ns) - area(after)) / unheard_ns  # CDF: P(M - H <= t)
+    low_ns, high_ns = np.interp((0.05, 0.95), cdf, after)
+    return timeout_min_ns + width_ns / draws - unheard_ns / 2, float(low_ns), float(high_ns)
+
+
+def heard_before_ns(heartbeat_ns: int, write_gap_ns: int | None) -> float:
+    """Return the mean time since the leader's last heartbeat or write (see module docstring)."""
+    if write_gap_ns is None:
+        return heartbeat_ns / 2
+    ratio = write_gap_ns / heartbeat_ns
+    return write_gap_ns * (1.0 - ratio * (1.0 - exp(-1.0 / ratio)))
+
+
+def predicted(
+    view: View, at_ns: int, followers: Sequence[str], deaf: bool = False
+) -> FailoverPrediction | None:
+    """Return the predicted time of a failover at ``at_ns``; None without timeouts or followers.
+
+    ``deaf`` means that the leader can send but not receive. A round of votes takes about as long as
+    a write: one round trip and one fsync. So an election is estimated as the median write latency
+    before the fault, and twice that with pre-votes (dissertation §9.6).
+    """
+    election = view.history.promises.election
+    if election is None or election.manual or not followers:
+        return None
+    resigned_ns = election.resigns_after_ns if deaf else 0
+    if resigned_ns is None:
+        return None
+    # With priorities, a follower waits an extra (max - min) for each node ranked before it.
+    names, low, high = election.priority, election.timeout_min_ns, election.timeout_max_ns
+    ranks = [names.index(follower) if follower in names else len(names) for follower in followers]
+    contenders, longer_ns = ranks.count(min(ranks)), min(ranks) * (high - low)
+    low, high = low + longer_ns, high + longer_ns
+    gap_ns = None if deaf else _write_gap_ns(view, at_ns)
+    heard_ns = heard_before_ns(election.heartbeat_ns, gap_ns)
+    round_ns = _median_write_ns(view, at_ns) if election.rounds else None
+    unheard_ns = max(round(2 * heard_ns), 1)
+    detected_ns, soon_ns, late_ns = (
+        resigned_ns + round(time_ns) for time_ns in detection_ns(low, high, unheard_ns, contenders)
+    )
+    return FailoverPrediction(
+        detected_ns=detected_ns,
+        detected_low_ns=soon_ns,
+        detected_high_ns=late_ns,
+        elected_ns=None if round_ns is None else detected_ns + election.rounds * round_ns,
+        followers=contenders,
+        timeout_min_ns=low,
+        timeout_max_ns=high,
+        heartbeat_ns=election.heartbeat_ns,
+        rounds=election.rounds,
+        round_ns=round_ns,
+        heard_ns=round(heard_ns),
+        write_gap_ns=gap_ns,
+        resigned_ns=resigned_ns,
+    )
+
+
+def _write_gap_ns(view: View, before_ns: int) -> int | None:
+    columns = view.columns
+    begin_ns = max(view.history.load_start_ns, before_ns - RATE_NS)
+    selected = columns.write & columns.ok
+    selected &= (columns.complete >= begin_ns) & (columns.complete < before_ns)
+    count = int(np.count_nonzero(selected))
+    return (before_ns - begin_ns) // count if count else None
+
+
+def _median_write_ns(view: View, before_ns: int) -> int | None:
+    columns = view.columns
+    selected = columns.write & columns.ok & (columns.complete < before_ns)
+    latencies_ns = np.sort(columns.complete[selected] - columns.invoke[selected])
+    return nearest_rank(latencies_ns, 0.5) if len(latencies_ns) else None
+
+
+@dataclass(slots=True)
+class _Case:
+    window: Window
+    until_ns: int  # the next fault on the leader, or the end of the history
+    leader: str | None = None  # the leader at the time of the fault, if the fault affected it
+    term: int = 0
+
+    @property
+    def at_ns(self) -> int:
+        return self.window.start_ns
+
+    def lasts(self, event: NodeEvent) -> bool:
+        """Return whether an event came after the fault and before the next one."""
+        return self.at_ns < event.time_ns < self.until_ns
+
+
+def failovers(view: View) -> list[Failover]:
+    """Return a report for each fault that disables nodes or changes the leader, in time order."""
+    reports: list[Failover] = []
+    cases = []
+    for window in view.faults:
+        cases.append(_Case(window, max(view.history.settle_end_ns, window.end_ns)))
+        leader_turn = view.once(roles).leader_at(window.start_ns - 1)
+        if leader_turn is not None and leader_turn.node in struck_nodes(view, window):
+            cases[-1].leader, cases[-1].term = leader_turn.node, leader_turn.term
+    for case, following in pairwise([case for case in cases if case.leader is not None]):
+        case.until_ns = following.at_ns
+    for case in cases:
+        elected = _elected(view, case)
+        if elected is not None or disables(case.window.fault):
+            reports.append(_ledger(view, case, elected))
+    for report in reports[PICTURES_MAX:]:
+        report.picture = None
+    return reports
+
+
+def _elected(view: View, case: _Case) -> Turn | None:
+    if case.leader is None:
+        return None
+    turn = view.once(roles).elected_after(case.at_ns, above_term=case.term)
+    return None if turn is None or turn.at_ns >= case.until_ns else turn
+
+
+def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
+    has_leader, fault = view.history.promises.has_leader, case.window.fault
+    report = Failover(fault.number, fault.words)
+    report.left_the_leader_alone = has_leader and case.leader is None
+
+    def add(name: str, at_ns: int | None, detail: str = "") -> None:
+        after_ns = None if at_ns is None else at_ns - case.at_ns
+        report.steps.append(FailoverStep(name, at_ns, after_ns, detail))
+
+    detected = _detected(view, case)
+    if detected is None:
+        add("detected", None, "not seen from outside" if view.history.polled_every_ns else "")
+    else:
+        add("detected", detected.time_ns, _missed(detected))
+    if has_leader and elected is not None:
+        add("elected", elected.at_ns, f"{elected.node} in term {elected.term}")
+        add("clients redirected", *_redirected(view, case, elected))
+    elif has_leader:
+        add("elected", None)
+        add("clients redirected", None)
+    write = _first_write(view, case, elected)
+    at_ns = None if write is None else write.complete_ns
+    add(
+        "first acknowledged write",
+        at_ns,
+        f"{write.write_id}{phrases.served(write)}" if write else "",
+    )
+    add("back to 95 %", *recovery(view, case.window, at_ns))
+    _count(view, case, report, max(case.window.end_ns, at_ns or 0))
+    # If the leader was affected, count until the next fault: its return may cause an election too.
+    until_ns = case.window.end_ns if case.leader is None else case.until_ns
+    counts = elections(view, case.at_ns, until_ns, case.term)
+    report.elections, report.pre_votes = counts.elections, counts.pre_votes
+    report.split_votes = counts.split_votes
+    if case.leader is not None:
+        report.terms = counts.terms
+        _follow_old_leader(view, case, case.leader, report)
+        report.old_leader = case.leader
+        report.took_the_majority = not fault.sides and case.leader not in fault.nodes
+        report.handed_over = _handed_over(view, detected)
+        if disables(fault) and not _was_silent_before(view, case):
+            affected = struck_nodes(view, case.window)
+            followers = [node for node in view.history.nodes if node not in affected]
+            report.prediction = predicted(view, case.at_ns, followers, fault.deafens)
+    report.picture = diagrams.failover(view, case.at_ns, case.until_ns, report.steps)
+    return report
+
+
+def _detected(view: View, case: _Case) -> NodeEvent | None:
+    """Return the first event that shows another node detecting the failure."""
+    candidacies = [
+        event for event in view.told("election_started") if case.leader not in (None, event.node)
+    ]
+    suspected = [event for event in view.told("peer_suspected") if _suspects(case, event)]
+    events = (event for event in (*candidacies, *suspected) if case.lasts(event))
+    return min(events, key=lambda event: (event.time_ns, event.node), default=None)
+
+
+def _suspects(case: _Case, event: NodeEvent) -> bool:
+    """Return whether an unaffected node suspects an affected one during the fault."""
+    fault, peer = case.window.fault, event.fields.get("peer")
+    if event.time_ns > case.window.end_ns and not fault.momentary:
+        return False
+    if fault.sides:
+        return any(event.node in side and peer not in side for side in fault.sides)
+    return peer in fault.nodes and event.node not in fault.nodes
+
+
+def _missed(event: NodeEvent) -> str:
+    silence_ns = event.number("silence_ns")
+    silence = f" after {phrases.duration_ns(silence_ns)} of silence" if silence_ns else ""
+    if event.name == "peer_suspected":
+        return f"{event.node} suspected {event.fields.get('peer')}{silence}"
+    return f"{event.node} stood for election{silence}"
+
+
+def _redirected(view: View, case: _Case, elected: Turn) -> tuple[int | None, str]:
+    """Return when the first client switched to the new leader, and a text on all clients."""
+    switched_ns: dict[str, int] = {}  # by client: when it first used the new leader
+    for op in view.columns.operations:
+        if op.node == elected.node and op.outcome is Outcome.OK:
+            sent_ns = op.invoke_ns if op.turned_ns is None else op.turned_ns
+            if elected.at_ns <= sent_ns < case.until_ns:
+                switched_ns[op.client] = min(sent_ns, switched_ns.get(op.client, sent_ns))
+    if not switched_ns:
+        return None, ""
+    first = min(switched_ns, key=lambda client: (switched_ns[client], client))
+    last = phrases.moment(view, max(switched_ns.values()))
+    suffix = f"; {len(switched_ns)} clients by {last}" if len(switched_ns) > 1 else ""
+    return switched_ns[first], f"{first} switched to {elected.node}{suffix}"
+
+
+def _first_write(view: View, case: _Case, elected: Turn | None) -> Operation | None:
+    def proves_recovery(write: Operation) -> bool:
+        if elected is None:
+            return write.invoke_ns >= case.at_ns
+        if write.term is not None:
+            return write.term > case.term
+        return end_ns(write) >= elected.at_ns
+
+    columns = view.columns
+    later = np.flatnonzero(columns.write & columns.ok & (columns.complete > case.at_ns))
+    writes = (columns.operations[index] for index in later.tolist())
+    return min((write for write in writes if proves_recovery(write)), key=ended, default=None)
+
+
+def _count(view: View, case: _Case, ledger: Failover, end_ns: int) -> None:
+    """Count the operations in flight or due from the fault to ``end_ns``, and the outages.
+
+    ``end_ns`` is the end of the fault, or the first acknowledged write if that came later.
+    """
+    columns = view.columns
+    inside = (columns.complete >= case.at_ns) & (columns.intended <= end_ns)
+
+    def count(among: Mask) -> list[int]:
+        """Return how many were acknowledged, failed, of unknown outcome, and redirected."""
+        masks = (*(columns.outcome == code for code in (OK, FAIL, UNKNOWN)), columns.redirects > 0)
+        return [int(np.count_nonzero(among & mask)) for mask in masks]
+
+    _, ledger.failed, ledger.unknown, ledger.redirected = count(inside)
+    ledger.by_side = [
+        PartitionSide(phrases.listed(side), *count(inside & columns.of(side)))
+        for side in case.window.fault.sides
+    ]
+    ledger.write_outage_ns = _outage(view, case, columns.write)
+    ledger.read_outage_ns = _outage(view, case, ~columns.write)
+
+
+def _outage(view: View, case: _Case, kind: Mask) -> int:
+    """Return the longest outage that includes the fault or began during it."""
+    history = view.history
+    all_outages = outages(
+        view, kind & view.columns.measured, history.measure_start_ns, history.load_end_ns
+    )
+    return max(
+        (
+            outage.duration_ns
+            for outage in all_outages
+            if outage.end_ns > case.at_ns and outage.start_ns <= case.window.end_ns
+        ),
+        default=0,
+    )
+
+
+def _follow_old_leader(view: View, case: _Case, leader: str, ledger: Failover) -> None:
+    """Record the old leader's truncated entries, and when it followed a newer leader."""
+    restarted_ns = _started_again_ns(view, case)
+    for turn in view.once(roles).turns.get(leader, []):
+        later = restarted_ns <= turn.at_ns < case.until_ns and turn.term > case.term
+        if later and turn.role == "follower" and turn.leader not in ("", leader):
+            ledger.old_leader_returned_ns = turn.at_ns
+            ledger.old_leader_returned_after_ns = turn.at_ns - case.at_ns
+            break
+    truncations = [
+        event for event in view.told("log_truncated") if event.node == leader and case.lasts(event)
+    ]
+    dropped = [
+        write.write_id or "" for event in truncations for write in dropped_writes(view, event)
+    ]
+    ledger.truncated_entries = sum(event.number("entries") for event in truncations)
+    ledger.truncated_acknowledged = len(dropped)
+    ledger.dropped_acknowledged = dropped[:DROPPED_MAX]
+
+
+def _started_again_ns(view: View, case: _Case) -> int:
+    """Return when the old leader restarted, or the time of the fault if it did not."""
+    fault = case.window.fault
+    started = [event.time_ns for event in view.told("node_started") if event.node == case.leader]
+    if not fault.takes_down and fault.kind != "restart":
+        return case.at_ns
+    return min((at_ns for at_ns in started if at_ns > case.at_ns), default=case.at_ns)
+
+
+def _handed_over(view: View, detected: NodeEvent | None) -> bool:
+    """Return whether the election came from a leadership transfer rather than a timeout."""
+    election = view.history.promises.election
+    if detected is None or detected.name != "election_started" or election is None:
+        return False
+    return detected.number("silence_ns") < election.timeout_min_ns
+
+
+def _was_silent_before(view: View, case: _Case) -> bool:
+    """Return whether the timeouts began before the fault.
+
+    They did if the leader was transferring leadership, or was already affected by another fault.
+    """
+    return any(
+        event.node == case.leader and case.at_ns <= event.time_ns < case.until_ns
+        for event in view.told("leadership_transfer")
+    ) or any(
+        other is not case.window
+        and case.leader in other.fault.nodes
+        and lasts_at(other, case.at_ns)
+        for other in view.faults
+    )
+
+
+BEFORE_NS_MAX = 2_000_000_000  # length of the baseline interval before the fault
+BEFORE_NS_MIN = 500_000_000
+PROMPT_NS = 500_000_000
+STEP_NS = 50_000_000
+RECOVERED_SHARE = 0.95
+
+
+def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | None, str]:
+    """Return when the service had recovered, not before ``from_ns``, and the evidence as text.
+
+    The service has recovered at the first time from which it reaches 95 % of its baseline, both
+    over the next half second and until the fault ends (after the fault: until the next fault or the
+    end of the load). Only operations that are due from that time on and are acknowledged within
+    half a second count, which excludes the backlog of an outage.
+
+    In an open loop the level is the fraction of due operations that were served, so that random
+    arrivals do not matter. In a closed loop delayed clients send less, so it is the throughput.
+
+    The time is None if the service never recovered or there is no baseline.
+    """
+    history = view.history
+    begin_ns = max(history.load_start_ns, window.start_ns - BEFORE_NS_MAX)
+    before_ns = window.start_ns - begin_ns
+    if before_ns < BEFORE_NS_MIN:
+        return None, "less than half a second of load before the fault to compare with"
+    served = _Served(view, window)
+    due, done = (int(count) for count in served.count(begin_ns, window.start_ns))
+    if done == 0:
+        return None, "nothing was acknowledged just before the fault to compare with"
+    if from_ns is None:
+        return None, ""
+    starts = np.arange(from_ns, history.load_end_ns - PROMPT_NS + 1, STEP_NS)
+    enough = np.ones(len(starts), dtype=np.bool_)
+    for ends in (starts + PROMPT_NS, _ends(view, window, starts)):
+        due_then, done_then = served.count(starts, ends)
+        usual = (ends - starts) / before_ns if history.closed_loop else due_then / due
+        enough &= done_then >= RECOVERED_SHARE * done * usual
+    before = f"{_words(view, due, done, before_ns)} before the fault"
+    if not enough.any():
+        return None, f"not before the load ended; {before}"
+    start_ns = int(starts[np.argmax(enough)])
+    now = _words(view, *(int(count) for count in served.count(start_ns, start_ns + PROMPT_NS)))
+    return start_ns, f"{_waited(window, start_ns)}{now} in the next half second, {before}"
+
+
+def _words(view: View, due: int, done: int, duration_ns: int = PROMPT_NS) -> str:
+    if view.history.closed_loop:
+        return f"{done * 1e9 / duration_ns:,.0f}/s"
+    return f"{done:,} of {due:,} operations"
+
+
+def _ends(view: View, window: Window, starts: Times) -> Times:
+    """Return, for each start, the next fault injection, heal or end of the load."""
+    later = [other.start_ns for other in view.faults]
+    edges = np.unique([*later, window.end_ns, view.history.load_end_ns])
+    return edges[np.minimum(np.searchsorted(edges, starts, side="right"), len(edges) - 1)]
+
+
+def _waited(window: Window, at_ns: int) -> str:
+    """Return a prefix such as "not until the fault ended: ", or "" if recovery came earlier."""
+    fault = window.fault
+    if fault.momentary or fault.healed_ns is None or at_ns < fault.healed_ns - STEP_NS:
+        return ""
+    if fault.takes_down:
+        return "not until it was started again: "
+    return f"not until the {'partition healed' if fault.sides else 'fault ended'}: "
+
+
+class _Served:
+    """The operations of warm-up and load by due time, and whether they were served.
+
+    An operation that was blocked until the fault ended is not served, however short the wait.
+    """
+
+    def __init__(self, view: View, window: Window) -> None:
+        columns, end_ns = view.columns, window.end_ns
+        latency = columns.complete - columns.intended
+        before = latency[columns.ok & (columns.complete < window.start_ns)]
+        usual_ns = np.percentile(before, 99) if len(before) else 0
+        blocked = (columns.intended < end_ns) & (columns.complete > end_ns) & (latency > usual_ns)
+        order = np.argsort(columns.intended, kind="stable")
+        self._due = columns.intended[order]
+        served = columns.ok & (latency <= PROMPT_NS) & ~blocked
+        self._served = np.concatenate(([0], np.cumsum(served[order])))
+
+    def count(self, start_ns: Times | int, end_ns: Times | int) -> tuple[Times, Times]:
+        """Return how many were due in [start, end), and how many of them were served."""
+        first, last = np.searchsorted(self._due, start_ns), np.searchsorted(self._due, end_ns)
+        return np.asarray(last - first), np.asarray(self._served[last] - self._served[first])

@@ -1,0 +1,270 @@
+"""Client-side latency, throughput and availability, also by region and side of a partition.
+
+Latency is measured from an operation's intended start time. During a partition, the clients on each
+side form their own group. The side with most nodes is called the majority, so that the groups have
+the same names for both compared systems.
+"""
+
+from collections.abc import Collection, Sequence
+from itertools import groupby
+from operator import attrgetter
+
+import numpy as np
+from numpy.typing import NDArray
+
+from replication.analysis.metrics.leadership import nodes_on_sides, role_periods
+from replication.analysis.metrics.outages import outages, resolution_ns, served
+from replication.analysis.records.service import Availability, LatencyPoint, Percentiles, Region
+from replication.analysis.view import FAIL, NEVER, OK, UNKNOWN, Columns, Mask, Times, View
+from replication.history import FaultRecord
+
+POINTS_MAX = 4_000
+_FAILURES_MAX = 1_000  # points reserved for failed operations
+_SLOWEST_MAX = 500  # points reserved for the slowest operations
+
+
+def nearest_rank(ascending: Sequence[int] | Times, share: float) -> int:
+    """Return the smallest value that at least ``share`` of the values do not exceed."""
+    assert len(ascending), "there is no percentile of nothing"
+    # 0.07 of 100 is 7.000000000000001 in binary, and means rank 7.
+    rank = int(np.ceil(round(share * len(ascending), 9)))
+    return int(ascending[max(rank, 1) - 1])
+
+
+def percentiles(view: View, *, writes: bool, of: Collection[str] | None = None) -> Percentiles:
+    """Return the latencies of acknowledged reads or writes after the warm-up (nearest rank).
+
+    ``of`` selects the clients; the default is all.
+    """
+    columns = view.columns
+    selected = columns.measured & (columns.write == writes)
+    return latencies(columns, selected if of is None else selected & columns.of(of))
+
+
+def percentiles_within(view: View, start_ns: int, end_ns: int) -> Percentiles:
+    """Return the latencies of all operations that were acknowledged in an interval."""
+    ended = view.columns.complete
+    return latencies(view.columns, (ended >= start_ns) & (ended <= end_ns))
+
+
+def latencies(loaded: Columns, chosen: Mask) -> Percentiles:
+    """Return the latency percentiles of the acknowledged requests among ``chosen``."""
+    chosen = chosen & loaded.ok
+    latencies_ns = np.sort(loaded.complete[chosen] - loaded.intended[chosen])
+    if not len(latencies_ns):
+        return Percentiles()
+    values_ms = [
+        nearest_rank(latencies_ns, quantile) / 1e6 for quantile in (0.5, 0.9, 0.99, 1, 0.999)
+    ]
+    return Percentiles(len(latencies_ns), *values_ms)
+
+
+def region_clients(view: View) -> dict[str, list[str]]:
+    """Return the clients of each region that has some, in the order of the nodes.
+
+    A client is in the region of its home node.
+    """
+    history = view.history
+    names = dict.fromkeys(history.regions.get(node, "") for node in history.nodes)
+    clients = {
+        name: [client for client in history.clients if history.regions.get(client) == name]
+        for name in names
+    }
+    return {name: local for name, local in clients.items() if local}
+
+
+def regions(view: View) -> list[Region]:
+    """Return the latencies of each region with clients; empty without regions."""
+    return [
+        Region(
+            name,
+            len(clients),
+            percentiles(view, writes=False, of=clients),
+            percentiles(view, writes=True, of=clients),
+        )
+        for name, clients in region_clients(view).items()
+    ]
+
+
+def leader_regions(view: View) -> list[str]:
+    """Return the regions of the leader during the load, in order of time."""
+    history = view.history
+    periods = [
+        period
+        for period in view.once(role_periods)
+        if period.role == "leader" and period.start_ns < history.load_end_ns and history.regions
+    ]
+    periods.sort(key=lambda period: period.start_ns)
+    return [name for name, _ in groupby(history.regions[period.node] for period in periods)]
+
+
+def lag_share(view: View) -> float | None:
+    """Return the load driver's own lag as a fraction of latency: the worse of p50 and p99.
+
+    It is relative to the faster of reads and writes; None if nothing completed.
+    """
+    driver = view.history.driver
+    by_kind = [percentiles(view, writes=writes) for writes in (False, True)]
+    fractions = [
+        lag_ns / 1e6 / min(measured)
+        for lag_ns, measured in (
+            (driver.send_lag_ns_p50, [latency.p50_ms for latency in by_kind if latency.p50_ms]),
+            (driver.send_lag_ns_p99, [latency.p99_ms for latency in by_kind if latency.p99_ms]),
+        )
+        if measured
+    ]
+    return max(fractions, default=None)
+
+
+def throughput_per_s(view: View) -> float:
+    """Return acknowledged operations per second between warm-up and the end of the load."""
+    history = view.history
+    duration_ns = history.load_end_ns - history.measure_start_ns
+    if duration_ns <= 0:
+        return 0.0
+    ended = view.columns.complete
+    inside = view.columns.ok & (ended > history.measure_start_ns) & (ended <= history.load_end_ns)
+    return int(np.count_nonzero(inside)) * 1e9 / duration_ns
+
+
+def latency_points(view: View) -> tuple[list[LatencyPoint], str | None]:
+    """Return the measured operations for the latency plot, and a note on any downsampling.
+
+    Above ``POINTS_MAX``, failures and the slowest operations are kept as far as possible, and the
+    others are sampled evenly. An operation that never completed counts until the end of the load.
+    """
+    columns = view.columns
+    end_ns = np.maximum(columns.intended, view.history.load_end_ns)
+    latencies_ns = np.where(columns.complete == NEVER, end_ns, columns.complete) - columns.intended
+    measured = np.flatnonzero(columns.measured)
+    order = measured[np.argsort(columns.intended[measured], kind="stable")]
+    thinned = None
+    if len(order) > POINTS_MAX:
+        order, thinned = _thinned(columns, order, latencies_ns)
+    shown = (columns.operations[index] for index in order.tolist())
+    points = [
+        LatencyPoint(due_ns, latency_ns / 1e6, op.outcome.value, op.kind.value, op.index)
+        for op, due_ns, latency_ns in zip(
+            shown, columns.intended[order].tolist(), latencies_ns[order].tolist(), strict=True
+        )
+    ]
+    return points, thinned
+
+
+def _thinned(loaded: Columns, order: Times, taken: Times) -> tuple[Times, str]:
+    failed, acknowledged = order[~loaded.ok[order]], order[loaded.ok[order]]
+    shown_failures = _evenly(failed, _FAILURES_MAX)
+    by_latency = acknowledged[np.argsort(taken[acknowledged], kind="stable")]
+    slowest = by_latency[-_SLOWEST_MAX:]
+    rest = acknowledged[~np.isin(acknowledged, slowest)]
+    shown = _evenly(rest, POINTS_MAX - len(shown_failures) - len(slowest))
+    kept = np.concatenate((shown_failures, slowest, shown))
+    kept = kept[np.argsort(loaded.intended[kept], kind="stable")]
+    text = (
+        f"{len(kept):,} of {len(order):,} operations shown: {len(shown_failures):,} of "
+        f"{len(failed):,} not acknowledged, the {len(slowest):,} slowest, and the others thinned "
+        "out evenly"
+    )
+    return kept, text
+
+
+def _evenly(indexes: Times, count: int) -> Times:
+    """Return at most ``count`` of the indexes, evenly spaced."""
+    count = min(count, len(indexes))
+    return indexes[np.arange(count, dtype=np.int64) * len(indexes) // count]
+
+
+_duration_ns = attrgetter("duration_ns")
+BUCKET_NS = 100_000_000
+BUCKETS_MAX = 360_000  # ten hours; later operations count in the last bucket
+
+
+def availability(view: View) -> dict[str, Availability]:
+    """Return the availability of "reads" and "writes", overall and per partition side."""
+    history, columns = view.history, view.columns
+    groups = [("", columns.measured, history.measure_start_ns, history.load_end_ns)]
+    for window in view.faults:
+        fault = window.fault
+        if fault.kind != "partition":
+            continue
+        start_ns = max(window.start_ns, history.measure_start_ns)
+        end_ns = min(window.end_ns, history.load_end_ns)
+        during = columns.measured & (columns.intended >= start_ns) & (columns.intended < end_ns)
+        # An operation that waited for healing was not served by its side.
+        during &= ~columns.ok | (columns.complete <= end_ns)
+        for title, clients in partition_sides(view, fault).items():
+            on_side = during & columns.of(clients)
+            groups.append((f" of {title} during fault {fault.number}", on_side, start_ns, end_ns))
+    return {
+        kind + suffix: _group(view, kind + suffix, mask & among, start_ns, end_ns)
+        for suffix, among, start_ns, end_ns in groups
+        for kind, mask in (("reads", ~columns.write), ("writes", columns.write))
+    }
+
+
+def partition_sides(view: View, fault: FaultRecord) -> dict[str, list[str]]:
+    """Return the clients on each side of a partition, by the name of the side."""
+    sides = zip(_side_names(view, fault), fault.sides, strict=True)
+    return {name: _clients(view, fault, side) for name, side in sides}
+
+
+def _side_names(view: View, fault: FaultRecord) -> list[str]:
+    """Name the sides of a partition: "the majority" (over half the nodes), "the minority", etc."""
+    nodes = nodes_on_sides(view, fault)
+    large = [2 * len(set(side) & nodes) > len(nodes) for side in fault.sides]
+    if True not in large:
+        return [f"side {number}" for number in range(1, len(large) + 1)]
+    if len(large) == 2:
+        return ["the majority" if is_large else "the minority" for is_large in large]
+    return [
+        "the majority" if is_large else f"minority {number}"
+        for number, is_large in enumerate(large, 1)
+    ]
+
+
+def _clients(view: View, fault: FaultRecord, side: Sequence[str]) -> list[str]:
+    """Return the clients of a side, by default those of its nodes."""
+    homes = view.history.clients
+    named = any(name in homes for members in fault.sides for name in members)
+    return [
+        client
+        for client in view.columns.clients
+        if (client if named else homes.get(client)) in side
+    ]
+
+
+def _group(view: View, name: str, mask: Mask, start_ns: int, end_ns: int) -> Availability:
+    columns = view.columns
+    intended, complete, outcome = (
+        columns.intended[mask],
+        columns.complete[mask],
+        columns.outcome[mask],
+    )
+    ok, fail, unknown = (int(np.count_nonzero(outcome == code)) for code in (OK, FAIL, UNKNOWN))
+    result = Availability(name, ok, fail, unknown, due=len(intended))
+    if len(intended):
+        result.ok_share = ok / len(intended)
+        longest = max(outages(view, mask, start_ns, end_ns), key=_duration_ns, default=None)
+        result.longest_outage_ns = 0 if longest is None else longest.duration_ns
+        result.outage_start_ns = None if longest is None else longest.start_ns
+        result.outage_resolution_ns = resolution_ns(view, mask, start_ns, end_ns)
+        result.unserved = int(np.count_nonzero(mask & ~view.once(served)))
+        result.buckets = _buckets(view, complete, outcome)
+        result.unavailable_buckets = sum(not ok and any(rest) for ok, *rest in result.buckets)
+    return result
+
+
+def _buckets(view: View, complete: Times, outcome: NDArray[np.int8]) -> list[tuple[int, int, int]]:
+    """Return (ok, fail, unknown) per 100 ms after the warm-up, by the end of the operations.
+
+    Operations that ended after the load, or never, are in the last buckets.
+    """
+    origin_ns, load_end_ns = view.history.measure_start_ns, view.history.load_end_ns
+    ended = np.where(complete == NEVER, load_end_ns, complete)
+    bucket = np.clip((ended - origin_ns) // BUCKET_NS, 0, BUCKETS_MAX - 1)
+    length = max(-(-(load_end_ns - origin_ns) // BUCKET_NS), int(bucket.max()) + 1)
+    counts = [
+        np.bincount(bucket[outcome == code], minlength=min(length, BUCKETS_MAX)).tolist()
+        for code in (OK, FAIL, UNKNOWN)
+    ]
+    return list(zip(*counts, strict=True))

@@ -1,0 +1,316 @@
+"""Leadership over time: roles, elections, leases and split brain.
+
+An election is *needless* if the previous leader could have continued: since its election, no fault
+had stopped it, paused it, or cost it the majority, and no operator had replaced it. Such elections
+result from a timeout that is too short for the network, or from a node that rejoins with a higher
+term.
+
+A *lease* lets a leader serve reads based on its clock alone. Lease times are those that nodes
+report. A paused leader notices the expiry only when it resumes, so a reported end may be late,
+never early. Two overlapping leases are therefore no violation by themselves: a lease must not cause
+a stale read, and ``linearizability`` checks that.
+
+A *split brain* means that an old leader acknowledged writes after a newer one had begun to. The old
+leader's response may have been in flight during the election. So a write counts only if it was also
+*invoked* after the new leader's first acknowledgement. A term with two leaders counts too, and the
+first of them to acknowledge a write is treated as the old one.
+"""
+
+from bisect import bisect_right
+from collections import defaultdict
+from dataclasses import dataclass
+from itertools import pairwise
+
+from replication.analysis import phrases
+from replication.analysis.checks.durability import lost_writes
+from replication.analysis.records.service import (
+    Leadership,
+    LeasePeriod,
+    RolePeriod,
+    SplitBrain,
+    StandbyNote,
+)
+from replication.analysis.view import View, Window, end_ns, ended
+from replication.history import FaultRecord, NodeEvent, Operation, Outcome
+
+DOWN = "down"
+PAUSED = "paused"
+DISABLING = ("restart", "pause", "partition")  # besides faults that take nodes down
+ASKED = ("transfer", "leave")  # operator requests that make a leader hand over
+LOST_MAX = 1_000
+_SHOWN_AS = {"pre_candidate": "candidate", "learner": "follower", "unspecified": "follower"}
+
+
+@dataclass(slots=True)
+class Turn:
+    """A role period: from ``at_ns`` on, a node has ``role`` in ``term``, by its own report."""
+
+    node: str
+    at_ns: int
+    role: str
+    term: int
+    leader: str = ""  # the leader known to this node
+
+
+@dataclass(slots=True)
+class Roles:
+    """The role periods of every node in time order; a stopped node has the role ``down``."""
+
+    turns: dict[str, list[Turn]]
+
+    def at(self, node: str, at_ns: int) -> Turn | None:
+        """Return the role period of ``node`` at ``at_ns``; None before its first report."""
+        turns = self.turns.get(node, [])
+        index = bisect_right(turns, at_ns, key=lambda turn: turn.at_ns)
+        return turns[index - 1] if index else None
+
+    def leader_at(self, at_ns: int) -> Turn | None:
+        """Return the role period of the live leader with the highest term, even if paused."""
+        present = (self.at(node, at_ns) for node in self.turns)
+        leading = (turn for turn in present if turn is not None and turn.role == "leader")
+        return max(leading, key=lambda turn: (turn.term, turn.node), default=None)
+
+    def elections(self) -> list[Turn]:
+        """Return every role period of a leader, in time order."""
+        leaders = (turn for turns in self.turns.values() for turn in turns if turn.role == "leader")
+        return sorted(leaders, key=lambda turn: (turn.at_ns, turn.node))
+
+    def elected_after(self, at_ns: int, above_term: int) -> Turn | None:
+        """Return the first leader elected after ``at_ns`` in a term above ``above_term``."""
+        later = (turn for turn in self.elections() if turn.at_ns > at_ns and turn.term > above_term)
+        return next(later, None)
+
+
+def roles(view: View) -> Roles:
+    """Return the role periods of every node; call through ``View.once``."""
+    turns: dict[str, list[Turn]] = defaultdict(list, {node: [] for node in view.history.nodes})
+    for event in view.events:
+        match event.name:
+            case "role_changed":
+                role, leader = (str(event.fields.get(name) or "") for name in ("role", "leader"))
+                turn = Turn(event.node, event.time_ns, role, event.number("term"), leader)
+                turns[event.node].append(turn)
+            case "node_started":
+                turns[event.node].append(Turn(event.node, event.time_ns, _role_at_start(view), 0))
+            case "node_stopping":
+                turns[event.node].append(Turn(event.node, event.time_ns, DOWN, 0))
+    for window in view.faults:
+        if window.fault.takes_down or window.fault.kind == "restart":
+            for node in window.fault.nodes:
+                turns[node].append(Turn(node, window.start_ns, DOWN, 0))
+    for node_turns in turns.values():
+        node_turns.sort(key=lambda turn: turn.at_ns)
+        # A node that stops or starts reports no term: it still has its last one.
+        for before, turn in pairwise(node_turns):
+            turn.term = turn.term or before.term
+    return Roles(turns)
+
+
+def _role_at_start(view: View) -> str:
+    return "follower" if view.history.promises.has_leader else "replica"
+
+
+def role_periods(view: View) -> list[RolePeriod]:
+    """Return the roles of every node during the load; call through ``View.once``."""
+    history = view.history
+    start_ns, end_ns = history.load_start_ns, max(history.settle_end_ns, history.load_end_ns)
+    joins = [window.start_ns for window in view.faults if window.fault.kind in ("join", "replace")]
+    periods: list[RolePeriod] = []
+    for node in history.nodes:
+        turns = view.once(roles).turns.get(node, [])
+        # A spare node reports nothing before it joins.
+        spare = bool(joins and turns) and joins[0] < turns[0].at_ns
+        initial = Turn(node, start_ns, DOWN if spare else _role_at_start(view), 0)
+        pauses = [
+            window
+            for window in view.faults
+            if window.fault.kind == "pause" and node in window.fault.nodes
+        ]
+        edges_ns = {start_ns, end_ns, *(turn.at_ns for turn in turns)}
+        edges_ns.update(at_ns for pause in pauses for at_ns in (pause.start_ns, pause.end_ns))
+        for begin, end in pairwise(sorted(at for at in edges_ns if start_ns <= at <= end_ns)):
+            turn = view.once(roles).at(node, begin) or initial
+            paused = any(pause.start_ns <= begin < pause.end_ns for pause in pauses)
+            role = PAUSED if paused else _SHOWN_AS.get(turn.role, turn.role)
+            last = periods[-1] if periods else None
+            if last and (last.node, last.role, last.term) == (node, role, turn.term):
+                last.end_ns = end
+            else:
+                periods.append(RolePeriod(node, begin, end, role, turn.term))
+    return periods
+
+
+def nodes_on_sides(view: View, fault: FaultRecord) -> set[str]:
+    """Return the nodes that a partition divides; a spare or a bridge may be on no side."""
+    return {node for node in view.history.nodes if any(node in side for side in fault.sides)}
+
+
+def disables(fault: FaultRecord) -> bool:
+    """Return whether the fault stops, restarts, pauses or partitions its nodes."""
+    return fault.takes_down or fault.kind in DISABLING
+
+
+def struck_nodes(view: View, window: Window) -> list[str]:
+    """Return the nodes that a fault affects; in a partition, those outside the majority.
+
+    In a leader-based system, a fault that leaves no majority affects all nodes.
+    """
+    if view.history.promises.has_leader and _takes_the_majority(view, window):
+        return list(view.history.nodes)
+    return _hit(view, window.fault)
+
+
+def _takes_the_majority(view: View, window: Window) -> bool:
+    """Return whether the nodes had a majority before the fault and have none during it."""
+    if not disables(window.fault):
+        return False
+    already_down = {
+        node
+        for other in view.faults
+        if other is not window and disables(other.fault) and lasts_at(other, window.start_ns)
+        for node in _hit(view, other.fault)
+    }
+    size = len(view.history.nodes)
+    both = already_down.union(_hit(view, window.fault))
+    return 2 * (size - len(already_down)) > size >= 2 * (size - len(both))
+
+
+def lasts_at(window: Window, at_ns: int) -> bool:
+    """Return whether a fault affects its nodes at a moment; a momentary one never does."""
+    return not window.fault.momentary and window.start_ns <= at_ns < window.end_ns
+
+
+def _hit(view: View, fault: FaultRecord) -> list[str]:
+    if not fault.sides:
+        return fault.nodes
+    nodes = nodes_on_sides(view, fault)
+    apart = (nodes.intersection(side) for side in fault.sides)
+    return sorted(nodes.difference(*(side for side in apart if 2 * len(side) > len(nodes))))
+
+
+def elections(view: View, start_ns: int, end_ns: int, last_term: int) -> Leadership:
+    """Count the elections between ``start_ns`` and ``end_ns``; ``last_term`` is the prior term."""
+    candidacies = [
+        event for event in view.told("election_started") if start_ns < event.time_ns < end_ns
+    ]
+    started_terms = [
+        event.number("term") for event in candidacies if not event.fields.get("pre_vote")
+    ]
+    reported_terms = [
+        event.number("term")
+        for event in view.told("role_changed")
+        if start_ns < event.time_ns < end_ns
+    ]
+    turns = view.once(roles).elections()
+    return Leadership(
+        elections=len(started_terms),
+        needless=sum(_is_needless(view, event) for event in candidacies),
+        pre_votes=len(candidacies) - len(started_terms),
+        split_votes=len(set(started_terms) - {turn.term for turn in turns}),
+        terms=max([0, *(term - last_term for term in started_terms + reported_terms)]),
+        changes=sum(start_ns < turn.at_ns < end_ns for turn in turns),
+    )
+
+
+def leadership(view: View) -> Leadership | None:
+    """Return election counts for the load phase; None for a system without a leader."""
+    history = view.history
+    if not history.promises.has_leader:
+        return None
+    turns = [turn for node_turns in view.once(roles).turns.values() for turn in node_turns]
+    before = max((turn.term for turn in turns if turn.at_ns <= history.load_start_ns), default=0)
+    return elections(view, history.load_start_ns, history.load_end_ns, before)
+
+
+def _is_needless(view: View, event: NodeEvent) -> bool:
+    leaders = [turn for turn in view.once(roles).elections() if turn.at_ns < event.time_ns]
+    if event.fields.get("pre_vote") or not leaders:
+        return False
+    # A transfer names no node: it applies to the current leader.
+    return not any(
+        (window.fault.kind == "transfer" or leaders[-1].node in struck_nodes(view, window))
+        for window in view.faults
+        if (disables(window.fault) or window.fault.kind in ASKED)
+        and window.meets(leaders[-1].at_ns, event.time_ns)
+    )
+
+
+def leases(view: View) -> list[LeasePeriod]:
+    periods: list[LeasePeriod] = []
+    active: dict[str, LeasePeriod] = {}
+    for event in view.told("lease_changed"):
+        # Later events are those of the cluster being stopped.
+        if event.time_ns > view.history.settle_end_ns:
+            break
+        before = active.pop(event.node, None)
+        if before is not None:
+            _end(view, before, event)
+        if event.fields.get("held"):
+            active[event.node] = LeasePeriod(event.node, event.number("term"), event.time_ns)
+            periods.append(active[event.node])
+    for lease in active.values():
+        _end(view, lease, None)
+    return periods
+
+
+def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
+    """Record the end of a lease, if any: its node stopped, or reported the next lease change."""
+    until_ns = view.history.settle_end_ns if event is None else event.time_ns
+    for turn in view.once(roles).turns.get(lease.node, []):
+        if turn.role == DOWN and lease.start_ns < turn.at_ns <= until_ns:
+            lease.end_ns, lease.why = turn.at_ns, "the node stopped"
+            return
+    if event is not None:
+        renewed = "a new one" if event.fields.get("held") else ""
+        lease.end_ns, lease.why = event.time_ns, str(event.fields.get("reason") or renewed)
+
+
+def standbys(view: View) -> list[StandbyNote]:
+    """Return the primaries' reports on their standbys since the load began, in time order.
+
+    A primary that stops waiting for standbys acknowledges writes that are on one disk only.
+    """
+    history = view.history
+    return [
+        StandbyNote(event.node, event.time_ns, phrases.event(event))
+        for event in view.events
+        if event.name in ("replication_changed", "acknowledgement_changed")
+        and history.load_start_ns <= event.time_ns <= history.settle_end_ns
+    ]
+
+
+def split_brains(view: View) -> list[SplitBrain]:
+    """Return every pair of leaders that acknowledged at the same time, in order of time."""
+    promises = view.history.promises
+    if not promises.has_leader or promises.forwards:
+        return []  # the responding node need not be the leader
+    acknowledged: dict[tuple[str, int], list[Operation]] = {}  # key: (node, term); sorted by end
+    for write in sorted(view.writes.values(), key=ended):
+        if write.outcome is Outcome.OK and write.node is not None:
+            acknowledged.setdefault((write.node, write.term or 0), []).append(write)
+    lost_ids = {write.write_id for write in view.once(lost_writes)}
+    overlaps = []
+    for (old, old_term), old_writes in acknowledged.items():
+        for (new, new_term), new_writes in acknowledged.items():
+            begun_ns = end_ns(new_writes[0])
+            late = [write for write in old_writes if write.invoke_ns > begun_ns]
+            later = (new_term, begun_ns) > (old_term, end_ns(old_writes[0]))
+            if new == old or not later or not late:
+                continue
+            until_ns = end_ns(late[-1])
+            lost = [write.write_id or "" for write in late if write.write_id in lost_ids]
+            overlaps.append(
+                SplitBrain(
+                    old=old,
+                    old_term=old_term,
+                    new=new,
+                    new_term=new_term,
+                    start_ns=begun_ns,
+                    end_ns=until_ns,
+                    old_writes=len(late),
+                    new_writes=sum(end_ns(write) <= until_ns for write in new_writes),
+                    lost_count=len(lost),
+                    lost=lost[:LOST_MAX],
+                )
+            )
+    return sorted(overlaps, key=lambda overlap: overlap.start_ns)

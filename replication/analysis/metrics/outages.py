@@ -1,0 +1,176 @@
+"""Outages: intervals in which requests were due and none of them was served.
+
+A request is *served* if it is acknowledged, or rejected for its content (a failed compare-and-set).
+An interval between two served requests is an outage if all of the following hold:
+
+1. It is at least as long as the *resolution* of the workload: four mean inter-arrival times, the
+   normal latency of the slowest region, and 50 ms, whichever is longest.
+2. A request that was due in it failed, or exceeded the normal latency of its region.
+3. It is not a random run of failures in a partially available cluster. A leader election in the
+   interval rules that out, and so does a closed loop whose clients were all blocked. Otherwise so
+   many unserved requests in a row must have a probability below 10^-5, given how many of the
+   neighbouring requests failed or were similarly slow.
+
+An outage ends with the next served request. It begins between the last served request and the first
+unserved one: at the injection of a fault if there was one, so that it does not depend on when the
+next request happened to arrive.
+"""
+
+from dataclasses import dataclass
+
+import numpy as np
+
+from replication.analysis.metrics.leadership import roles
+from replication.analysis.view import Mask, Times, View
+
+RESOLUTION_NS_MIN = 50_000_000  # shorter stalls are common on a healthy machine
+RESOLUTION_ARRIVALS = 4
+NORMAL_LATENCY_FACTOR = 1.5  # times the 90th percentile
+BASELINE_REQUESTS_MIN = 10
+NEIGHBOURS = 30  # on each side of an interval
+UNSERVED_FRACTION_MAX = 0.75  # so 41 unserved requests in a row are always an outage
+COINCIDENCE_MAX = 1e-5
+_REJECTED_FOR_CONTENT = ("Conflict", "InvalidRequest")
+
+
+@dataclass(frozen=True, slots=True)
+class Outage:
+    start_ns: int
+    end_ns: int
+
+    @property
+    def duration_ns(self) -> int:
+        return self.end_ns - self.start_ns
+
+
+def normal_latency_ns(view: View) -> Times:
+    """Return for each request of ``view.columns`` the latency above which it is overdue.
+
+    That is 1.5 times the 90th percentile of the acknowledged requests of its kind and region before
+    the first fault, or of the whole run if there were fewer than ten. Call through ``View.once``.
+    """
+    requests, regions = view.columns, view.history.regions
+    latency_ns = requests.complete - requests.intended
+    healthy = requests.ok.copy()
+    if view.faults:
+        healthy &= requests.complete < view.faults[0].start_ns
+    normal_ns = np.zeros(len(latency_ns), dtype=np.int64)
+    for region in {regions.get(client) for client in requests.clients}:
+        local = requests.of(client for client in requests.clients if regions.get(client) == region)
+        for group in (local & requests.write, local & ~requests.write):
+            baseline = group & healthy
+            if np.count_nonzero(baseline) < BASELINE_REQUESTS_MIN:
+                baseline = group & requests.ok
+            if baseline.any():
+                p90_ns = np.percentile(latency_ns[baseline], 90, method="inverted_cdf")
+                normal_ns[group] = int(NORMAL_LATENCY_FACTOR * p90_ns)
+    return normal_ns
+
+
+def resolution_ns(view: View, selected: Mask, start_ns: int, end_ns: int) -> int:
+    """Return the shortest outage that the ``selected`` requests of an interval can show."""
+    count = max(1, int(np.count_nonzero(selected)))
+    return max(
+        RESOLUTION_NS_MIN,
+        RESOLUTION_ARRIVALS * (end_ns - start_ns) // count,
+        int(view.once(normal_latency_ns)[selected].max(initial=0) / NORMAL_LATENCY_FACTOR),
+    )
+
+
+def outages(view: View, selected: Mask, start_ns: int, end_ns: int) -> list[Outage]:
+    """Return the outages of the ``selected`` requests in an interval, in order of time."""
+    if not selected.any():
+        return []
+    shortest_ns = resolution_ns(view, selected, start_ns, end_ns)
+    requests = _Requests(view, selected)
+    # No request was waiting after the last completion.
+    end_ns = max(start_ns, min(end_ns, int(requests.complete.max())))
+    edges = np.concatenate(([start_ns], requests.complete[requests.served], [end_ns]))
+    edges = np.sort(np.clip(edges, start_ns, end_ns))
+    long_gaps = np.flatnonzero(np.diff(edges) >= shortest_ns)
+    candidates = (requests.outage(int(edges[gap]), int(edges[gap + 1])) for gap in long_gaps)
+    return [outage for outage in candidates if outage and outage.duration_ns >= shortest_ns]
+
+
+def served(view: View) -> Mask:
+    """Return which requests of ``view.columns`` were served; call through ``View.once``."""
+    requests = view.columns
+    rejected = (operation.error in _REJECTED_FOR_CONTENT for operation in requests.operations)
+    return requests.ok | np.fromiter(rejected, dtype=np.bool_, count=len(requests.ok))
+
+
+class _Requests:
+    """The selected requests, sorted by due time."""
+
+    def __init__(self, view: View, selected: Mask) -> None:
+        columns = view.columns
+        order = np.flatnonzero(selected)
+        order = order[np.argsort(columns.intended[order], kind="stable")]
+        self._view = view
+        self._due = columns.intended[order]
+        self._normal_ns = view.once(normal_latency_ns)[order]
+        self._clients = np.unique(columns.client[order])
+        self.complete = columns.complete[order]
+        self.served = view.once(served)[order]
+
+    def outage(self, last_served_ns: int, next_served_ns: int) -> Outage | None:
+        """Return the outage between two served requests, None if there was none."""
+        deadline = self._due + self._normal_ns
+        unserved = np.flatnonzero(
+            (deadline >= last_served_ns)
+            & (self.complete > last_served_ns)
+            & (np.where(self.served, deadline, self._due) < next_served_ns)
+        )
+        if not len(unserved):
+            return None
+        start_ns = self._start_ns(last_served_ns, int(unserved[0]))
+        outage = Outage(start_ns, next_served_ns)
+        confirmed = (
+            self._has_election(outage)
+            or self._blocks_all_clients(outage)
+            or self._coincidence(unserved, outage) < COINCIDENCE_MAX
+        )
+        return outage if confirmed else None
+
+    def _start_ns(self, last_served_ns: int, first_unserved: int) -> int:
+        due_ns = int(self._due[first_unserved])
+        # Responses that are in flight at the injection still arrive.
+        earliest_ns = last_served_ns - int(self._normal_ns.max())
+        latest_ns = due_ns + int(self._normal_ns[first_unserved])
+        injections = (window.start_ns for window in self._view.faults)
+        causes = [at_ns for at_ns in injections if earliest_ns <= at_ns <= latest_ns]
+        return max(last_served_ns, max(causes, default=due_ns))
+
+    def _has_election(self, outage: Outage) -> bool:
+        history = self._view.history
+        return history.promises.has_leader and any(
+            outage.start_ns < election.at_ns <= outage.end_ns + history.polled_every_ns
+            for election in self._view.once(roles).elections()
+        )
+
+    def _blocks_all_clients(self, outage: Outage) -> bool:
+        """Return whether a closed loop had no client left that could have been served."""
+        if not self._view.history.closed_loop:
+            return False
+        columns, middle_ns = self._view.columns, (outage.start_ns + outage.end_ns) // 2
+        waiting = (columns.intended <= middle_ns) & (columns.complete >= middle_ns)
+        failed = ~columns.ok & (columns.complete > outage.start_ns)
+        failed &= columns.intended < outage.end_ns
+        return bool(np.isin(self._clients, columns.client[waiting | failed]).all())
+
+    def _coincidence(self, unserved: Times, outage: Outage) -> float:
+        """Return the probability of so many unserved requests in a row, given their neighbours."""
+        first, following = int(unserved[0]), int(np.searchsorted(self._due, outage.end_ns))
+        probabilities = []
+        for side in (
+            slice(max(0, first - NEIGHBOURS), first),
+            slice(following, following + NEIGHBOURS),
+        ):
+            limit_ns = np.maximum(self._normal_ns[side], outage.duration_ns // 2)
+            failed = ~self.served[side] | (self.complete[side] - self._due[side] > limit_ns)
+            if len(failed):
+                # Laplace's rule of succession, applied to one request after the other.
+                run = np.arange(len(unserved))
+                odds = (np.count_nonzero(failed) + 1 + run) / (len(failed) + 2 + run)
+                probabilities.append(float(np.prod(np.minimum(odds, UNSERVED_FRACTION_MAX))))
+        return max(probabilities, default=0.0)

@@ -1,0 +1,194 @@
+"""Availability, latency, stale reads and conflicts before, during and after each fault.
+
+A request belongs to the window in which it was due. *During* is from the injection of a fault until
+it is healed. *Before* and *after* are the adjacent intervals without any fault, so overlapping
+faults share them. Fault 0 denotes all faults together: before the first, during any, and after
+the last. A request that is in flight at the injection is left out of *before*, the baseline.
+
+A request that a crash, pause or partition blocks may still succeed within its timeout, after the
+fault has ended. It is *late*, and does not count as acknowledged during the fault. Otherwise an
+isolated minority would seem available for the last ``operation_timeout`` of every partition.
+
+A control run has no faults, and is measured in the windows that they would have had.
+"""
+
+from collections.abc import Iterable, Iterator, Sequence
+from dataclasses import dataclass
+
+import numpy as np
+
+from replication.analysis.checks.lineage import episodes
+from replication.analysis.metrics.latency import latencies, partition_sides, region_clients
+from replication.analysis.metrics.leadership import disables
+from replication.analysis.metrics.outages import normal_latency_ns
+from replication.analysis.metrics.staleness import stale_reads
+from replication.analysis.records.windows import (
+    AFTER,
+    ALL_CLIENTS,
+    BEFORE,
+    DURING,
+    RequestMetrics,
+    WindowMetrics,
+    window_name,
+)
+from replication.analysis.verdicts import reads_show_writes
+from replication.analysis.view import FAIL, UNKNOWN, Mask, View, begun
+from replication.history import FaultRecord, Operation
+
+Interval = tuple[int, int]  # [start, end) in nanoseconds
+Groups = dict[str, list[str]]  # clients by the name of their group
+
+
+@dataclass(frozen=True, slots=True)
+class _Fault:
+    number: int
+    interval: Interval
+    blocks: bool  # it stops or partitions nodes, so requests may wait for its end
+    sides: Groups
+
+
+def fault_windows(view: View) -> list[WindowMetrics]:
+    """Return the metrics of every window and group of clients; empty without faults."""
+    faults = _faults(view)
+    if not faults:
+        return []
+    history = view.history
+    busy = _merged(fault.interval for fault in faults)
+    healed = [history.measure_start_ns, *(end_ns for _, end_ns in busy)]
+    injected = [*(start_ns for start_ns, _ in busy), history.load_end_ns]
+    quiet = list(zip(healed, injected, strict=True))
+    recorder = _Recorder(view, _merged(fault.interval for fault in faults if fault.blocks))
+    partitions = [fault.sides for fault in faults if fault.sides]
+    # Sides are comparable across faults only if every partition divides the clients alike.
+    common = partitions[0] if partitions and all(s == partitions[0] for s in partitions) else {}
+    metrics = list(recorder.windows(0, [quiet[0]], busy, [quiet[-1]], common))
+    for fault in faults:
+        index = next(i for i, (_, end_ns) in enumerate(busy) if fault.interval[1] <= end_ns)
+        before, after = [quiet[index]], [quiet[index + 1]]
+        metrics += recorder.windows(fault.number, before, [fault.interval], after, fault.sides)
+    return metrics
+
+
+def _faults(view: View) -> list[_Fault]:
+    history = view.history
+
+    def measured(start_ns: int, end_ns: int) -> Interval:
+        return max(start_ns, history.measure_start_ns), min(end_ns, history.load_end_ns)
+
+    faults = [
+        _Fault(
+            window.fault.number,
+            measured(window.start_ns, window.end_ns),
+            disables(window.fault),
+            _sides(view, window.fault),
+        )
+        for window in view.faults
+    ]
+    for number, start_ns, end_ns in history.control_windows or ():
+        interval = measured(history.load_start_ns + start_ns, history.load_start_ns + end_ns)
+        faults.append(_Fault(number, interval, blocks=False, sides={}))
+    return [fault for fault in faults if fault.interval[0] < fault.interval[1]]
+
+
+def _sides(view: View, fault: FaultRecord) -> Groups:
+    """Return the clients of the "minority side" and so on, without sides that have none."""
+    return {
+        f"{name.removeprefix('the ')} side" if name.startswith("the ") else name: clients
+        for name, clients in partition_sides(view, fault).items()
+        if clients
+    }
+
+
+def _merged(intervals: Iterable[Interval]) -> list[Interval]:
+    merged: list[Interval] = []
+    for start_ns, end_ns in sorted(intervals):
+        if merged and start_ns <= merged[-1][1]:
+            merged[-1] = merged[-1][0], max(end_ns, merged[-1][1])
+        else:
+            merged.append((start_ns, end_ns))
+    return merged
+
+
+def _conflicting_writes(view: View) -> Iterator[Operation]:
+    """Yield every write of a sibling set except its first.
+
+    A conflict counts when it is written, since replicas may only detect it after a partition heals.
+    """
+    for episode in view.once(episodes).kept:
+        yield from sorted(view.sources(episode.versions.values()), key=begun)[1:]
+
+
+class _Recorder:
+    """Computes the metrics of windows from per-request masks."""
+
+    def __init__(self, view: View, blocking: Sequence[Interval]) -> None:
+        self._view = view
+        self._requests = requests = view.columns
+        overdue = requests.complete - requests.intended > view.once(normal_latency_ns)
+        self._late = np.zeros(len(overdue), dtype=np.bool_)
+        for interval in blocking:
+            outlasted = self._due_in([interval]) & (requests.complete > interval[1])
+            self._late |= requests.ok & overdue & outlasted
+        self._stale: Mask | None = None
+        self._conflicting: Mask | None = None
+        if view.once(reads_show_writes):
+            self._stale = self._mask(read for read, _ in view.once(stale_reads))
+            self._conflicting = self._mask(_conflicting_writes(view))
+
+    def windows(
+        self,
+        fault: int,
+        before: Sequence[Interval],
+        during: Sequence[Interval],
+        after: Sequence[Interval],
+        sides: Groups,
+    ) -> Iterator[WindowMetrics]:
+        """Yield the three periods for all clients, for each region and for each side."""
+        groups = {ALL_CLIENTS: self._requests.clients, **region_clients(self._view), **sides}
+        for name, clients in groups.items():
+            for period, intervals in ((BEFORE, before), (DURING, during), (AFTER, after)):
+                selected = self._due_in(intervals) & self._requests.of(clients)
+                if period == BEFORE:
+                    selected &= self._requests.complete < intervals[-1][1]
+                yield WindowMetrics(
+                    window_name(period, name, fault),
+                    fault,
+                    period,
+                    name,
+                    duration_ns=sum(end_ns - start_ns for start_ns, end_ns in intervals),
+                    reads=self._outcomes(selected & ~self._requests.write),
+                    writes=self._outcomes(selected & self._requests.write),
+                    stale_reads=None if self._stale is None else _count(selected & self._stale),
+                    conflicts=(
+                        None if self._conflicting is None else _count(selected & self._conflicting)
+                    ),
+                )
+
+    def _outcomes(self, selected: Mask) -> RequestMetrics:
+        requests = self._requests
+        due, ok = _count(selected), _count(selected & requests.ok & ~self._late)
+        return RequestMetrics(
+            due,
+            ok,
+            late=_count(selected & self._late),
+            fail=_count(selected & (requests.outcome == FAIL)),
+            unknown=_count(selected & (requests.outcome == UNKNOWN)),
+            ok_share=ok / due if due else None,
+            latency=latencies(requests, selected),
+        )
+
+    def _due_in(self, intervals: Sequence[Interval]) -> Mask:
+        due = self._requests.intended
+        inside = np.zeros(len(due), dtype=np.bool_)
+        for start_ns, end_ns in intervals:
+            inside |= (due >= start_ns) & (due < end_ns)
+        return inside
+
+    def _mask(self, operations: Iterable[Operation]) -> Mask:
+        indexes = {operation.index for operation in operations}
+        requests = self._requests.operations
+        return np.fromiter((op.index in indexes for op in requests), np.bool_, len(requests))
+
+
+def _count(mask: Mask) -> int:
+    return int(np.count_nonzero(mask))

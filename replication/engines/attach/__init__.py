@@ -1,0 +1,1 @@
+"""Runs scenarios on attached clusters, which are already running: ``--leader attach:shop.toml``."""

@@ -1,0 +1,100 @@
+"""Generates a site file for ``attach:`` from an existing description of a cluster.
+
+The input is a Compose file, a list of Kubernetes pods or a list of SSH hosts. Each has a module
+here that finds the members and the commands that inject faults into them.
+"""
+
+import json
+from collections.abc import Iterator, Mapping
+from pathlib import Path
+from typing import Any
+
+import yaml
+
+from replication.engines.attach.discovery import compose, hosts, kubernetes
+from replication.engines.attach.discovery.members import Cluster
+from replication.errors import ConfigError
+from replication.plan.files import read_text
+from replication.plan.units import to_toml
+
+STDIN = Path("-")
+EXPECTED = (
+    "expected a Compose file, the output of `kubectl get pods -o json`, or a list of SSH hosts "
+    "such as admin@10.0.0.1, one a line"
+)
+
+
+class Texts(yaml.SafeLoader):
+    """A YAML loader that keeps plain scalars such as 5432, no and 22:22 as strings."""
+
+    yaml_implicit_resolvers = {  # noqa: RUF012
+        first: [resolver for resolver in resolvers if resolver[0].endswith((":merge", ":null"))]
+        for first, resolvers in yaml.SafeLoader.yaml_implicit_resolvers.items()
+    }
+
+
+def describe(file: Path, engine: str | None) -> str:
+    """Return the text of a site file; ``engine`` selects the database if there are several.
+
+    Raises ConfigError with the reason if ``file`` describes no cluster.
+    """
+    name = "standard input" if file == STDIN else file.name
+    text = read_text(Path("/dev/stdin") if file == STDIN else file)
+    try:
+        cluster = _found(text, None if file == STDIN else file, engine)
+    except ConfigError as error:
+        raise ConfigError([f"{name}: {problem}" for problem in error.problems]) from None
+    return to_toml(dict(_tables(cluster)), "\n".join(_comment(cluster, name)))
+
+
+def _found(text: str, file: Path | None, engine: str | None) -> Cluster:
+    if listed := hosts.listed(text):
+        return hosts.cluster(listed, engine)
+    document = _document(text)
+    if isinstance(document, Mapping) and "services" in document:
+        return compose.cluster(document, file, engine)
+    if isinstance(document, Mapping) and "kind" in document:
+        return kubernetes.cluster(document, engine)
+    raise ConfigError([EXPECTED])
+
+
+def _document(text: str) -> Any:
+    try:
+        if text.lstrip().startswith("{"):
+            return json.loads(text)
+        return yaml.load(text, Texts)
+    except json.JSONDecodeError as error:
+        raise ConfigError([f"line {error.lineno}: {error.msg}"]) from None
+    except yaml.MarkedYAMLError as error:
+        line = f"line {error.problem_mark.line + 1}: " if error.problem_mark else ""
+        raise ConfigError([f"{line}{error.problem}"]) from None
+    except yaml.YAMLError as error:
+        raise ConfigError([str(error).splitlines()[0]]) from None
+    except RecursionError:
+        raise ConfigError(["too many levels within one another"]) from None
+
+
+def _comment(found: Cluster, name: str) -> Iterator[str]:
+    yield f"{found.known.title} with {len(found.members)} nodes, from {name}."
+    yield from found.remarks
+    variable = found.known.login(found.members[0].environment).get("password_from")
+    if variable and not any(variable in remark for remark in found.remarks):
+        yield f"First: export {variable}=..."
+
+
+def _tables(found: Cluster) -> Iterator[tuple[str, Any]]:
+    nodes = {f"n{number}": member for number, member in enumerate(found.members, 1)}
+    yield "engine", found.known.engine
+    yield "prefix", "replication/"
+    yield from found.known.login(found.members[0].environment).items()
+    yield "nodes", {node: member.address for node, member in nodes.items()}
+    yield from found.known.more.items()
+    placeholders = list(found.members[0].names)
+    yield (
+        "names",
+        {
+            placeholder: {node: member.names[placeholder] for node, member in nodes.items()}
+            for placeholder in placeholders
+        },
+    )
+    yield "faults", found.faults

@@ -1,0 +1,1 @@
+"""Finds, downloads and checks the programs that a real database needs."""

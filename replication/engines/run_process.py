@@ -1,0 +1,144 @@
+"""The subprocess that executes a run with real databases, in its own namespaces if possible.
+
+``python -m replication.engines.run_process FOLDER FAMILY...``
+
+It reads the plan in FOLDER, executes the given sides and writes their histories there. It reports
+progress on standard output. It is PID 1 of its namespace, so when it exits for any reason, the
+kernel kills all databases. It exits when its standard input closes, which means that the parent has
+stopped waiting.
+"""
+
+import asyncio
+import contextlib
+import os
+import sys
+import threading
+from collections.abc import Sequence
+from pathlib import Path
+
+import msgspec
+import uvloop
+
+from replication.backends.registry import load_backend
+from replication.cluster.process import child_environment
+from replication.cluster.processes import Processes
+from replication.engines.attach.run import Guest
+from replication.engines.sandbox.namespaces import apart
+from replication.engines.system import Databases
+from replication.errors import ReplicationError
+from replication.history import History
+from replication.history.files import read_history, write_history
+from replication.host.parent_watch import watch_stdin
+from replication.plan.load import read_plan
+from replication.plan.plan import Plan
+from replication.plan.workload import stream
+from replication.protocol import Family
+from replication.runner.execute import Progress, Tell, execute_both
+from replication.system import System
+
+PLAN_FILE = "plan.json"
+END_TIMEOUT_S = 30.0  # to stop the databases and write the histories
+
+
+def is_needed(plan: Plan, families: Sequence[Family]) -> bool:
+    """Return whether any side is a real database that the run has to start."""
+    engines = [load_backend(plan.backends[family].path).engine for family in families]
+    return any(engine is not None and engine.site is None for engine in engines)
+
+
+def system_of(plan: Plan, family: Family, folder: Path) -> System:
+    """Return one side's cluster: a real database, the backend's own system, or our processes."""
+    choice, side_folder = plan.backends[family], folder / family.value
+    backend = load_backend(choice.path)
+    if backend.engine is not None:
+        rng, transacting = stream(plan.seed, "wires", family.value), family in plan.transacting
+        disks = any(fault.disk is not None and family in fault.targets for fault in plan.faults)
+        system_type = Databases if backend.engine.site is None else Guest
+        return system_type(
+            plan.nodes, choice, side_folder, rng, transacting=transacting, disks=disks
+        )
+    return (backend.system or Processes)(plan, family, side_folder)
+
+
+async def execute_apart(
+    folder: Path, families: Sequence[Family], tell: Tell | None
+) -> dict[Family, History]:
+    """Execute the plan in ``folder`` like ``execute_both``, but in a subprocess.
+
+    As in ``execute_both``, a cancellation ends the run early and is swallowed.
+    """
+    process = await asyncio.create_subprocess_exec(
+        *(
+            *apart(),
+            sys.executable,
+            "-m",
+            "replication.engines.run_process",
+            str(folder),
+            *families,
+        ),
+        stdin=asyncio.subprocess.PIPE,
+        stdout=asyncio.subprocess.PIPE,
+        env=child_environment(),
+        start_new_session=True,  # Ctrl-C reaches only this process, which then stops the child
+    )
+    assert process.stdin is not None, "it is a pipe"
+    listening = asyncio.create_task(_listen(process, tell))
+    try:
+        await asyncio.shield(listening)
+    except asyncio.CancelledError:
+        process.stdin.close()
+        await listening
+        task = asyncio.current_task()
+        assert task is not None, "coroutines run in tasks"
+        task.uncancel()
+    finally:
+        if process.returncode is None:
+            process.kill()
+        code = await process.wait()
+    if code:
+        raise ReplicationError(f"the process that ran the databases ended with exit code {code}")
+    return {
+        family: read_history(folder / family.value)
+        for family in families
+        if (folder / family.value / "history.jsonl").exists()
+    }
+
+
+async def _listen(process: asyncio.subprocess.Process, tell: Tell | None) -> None:
+    assert process.stdout is not None, "it is a pipe"
+    async for line in process.stdout:
+        if tell is not None:
+            tell(msgspec.json.decode(line, type=Progress))
+    await process.wait()
+
+
+async def _execute(folder: Path, families: Sequence[Family]) -> None:
+    task = asyncio.current_task()
+    assert task is not None, "coroutines run in tasks"
+
+    def ended() -> None:
+        task.cancel()
+        watchdog = threading.Timer(END_TIMEOUT_S, os._exit, (1,))
+        watchdog.daemon = True
+        watchdog.start()
+
+    watch_stdin(asyncio.get_running_loop(), ended)
+    plan = read_plan(folder / PLAN_FILE)
+    progress_fd = os.dup(sys.stdout.fileno())
+    os.dup2(sys.stderr.fileno(), sys.stdout.fileno())  # keep driver output out of the protocol
+
+    def tell(progress: Progress) -> None:
+        with contextlib.suppress(BrokenPipeError):  # the parent is gone, so shutdown follows
+            os.write(progress_fd, msgspec.json.encode(progress) + b"\n")
+
+    await execute_both(
+        plan,
+        lambda family: system_of(plan, family, folder),
+        lambda history: write_history(history, folder / history.family),
+        tell,
+        families,
+    )
+
+
+if __name__ == "__main__":
+    uvloop.run(_execute(Path(sys.argv[1]), [Family(name) for name in sys.argv[2:]]))

@@ -1,0 +1,1 @@
+"""Isolation of database nodes on one machine: addresses, namespaces, processes, partitions."""

@@ -1,0 +1,225 @@
+"""Starts, pauses and kills the processes of one database node, with evidence of each action.
+
+If namespaces are available, each program runs as PID 1 of its own PID namespace. Its child
+processes are killed and paused with it.
+"""
+
+import asyncio
+import contextlib
+import os
+import shutil
+import signal
+from collections import deque
+from collections.abc import Callable, Sequence
+from pathlib import Path
+from typing import ClassVar
+
+from replication.cluster.cpu_contention import cpu_s, descendants
+from replication.cluster.process import process_state
+from replication.engines.engine import Host
+from replication.engines.sandbox.namespaces import namespaces
+from replication.system import Evidence, NodeFailed
+
+LOG_TAIL_LINES = 5
+STATE_CHANGE_S = 2.0  # a JVM has hundreds of threads to stop
+STATE_POLL_S = 0.001
+STOP_TIMEOUT_S = 30.0  # Cassandra flushes its memtables on shutdown
+# Runs a program as PID 1 of a new namespace: when it exits, the kernel kills its descendants.
+ALONE = ("unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
+# Without namespaces, a program is killed when its parent exits.
+BOUND = ("setpriv", "--pdeathsig", "KILL")
+
+
+class DatabaseNode:
+    """All programs of one node, which run together or not at all."""
+
+    speaks: ClassVar[bool] = False  # whether it communicates over standard input and output
+
+    def __init__(
+        self, host: Host, ends_by: signal.Signals, failed: Callable[[NodeFailed], None]
+    ) -> None:
+        """``failed`` is called when a program exits unexpectedly."""
+        self.host = host
+        self._ends_by = ends_by
+        self.paused = False
+        self.cpu_seconds = 0.0  # of earlier processes, which have exited
+        self._failed = failed
+        self._running: list[asyncio.subprocess.Process] = []
+        self._asked = False  # whether an exit is expected
+        self._released = False  # if set, the node never starts again
+        self._starting = asyncio.Lock()
+        self._watching: set[asyncio.Task[None]] = set()
+
+    @property
+    def name(self) -> str:
+        """Return the name of the node."""
+        return self.host.node
+
+    @property
+    def is_running(self) -> bool:
+        """Whether all its programs run, paused or not."""
+        return bool(self._running) and all(process.returncode is None for process in self._running)
+
+    @property
+    def log(self) -> Path:
+        """Return the file that receives the output of the node's processes."""
+        return self.host.log
+
+    async def start(self, commands: Sequence[Sequence[str]]) -> None:
+        """Start the programs; raise NodeFailed if the node has been released."""
+        async with self._starting:
+            if self._released:
+                raise NodeFailed(self.name, f"{self.name} is not started: its cluster was stopped")
+            await self._spawn(commands)
+
+    async def _spawn(self, commands: Sequence[Sequence[str]]) -> None:
+        assert not self.is_running, f"{self.name} runs already"
+        await self.kill()  # any processes left from the previous start
+        self._running, self._asked, self.paused = [], False, False
+        with self.log.open("ab") as log:
+            for command in commands:
+                process = await asyncio.create_subprocess_exec(
+                    *(*self.host.entrance, *(ALONE if namespaces() else BOUND), *command),
+                    stdin=asyncio.subprocess.PIPE if self.speaks else asyncio.subprocess.DEVNULL,
+                    stdout=asyncio.subprocess.PIPE if self.speaks else log,
+                    stderr=log,
+                    cwd=self.host.folder,
+                    env={**os.environ, **self.host.environment},
+                    start_new_session=True,
+                )
+                self._running.append(process)
+                watching = asyncio.create_task(self._watch(process))
+                self._watching.add(watching)
+                watching.add_done_callback(self._watching.discard)
+
+    async def _watch(self, process: asyncio.subprocess.Process) -> None:
+        await process.wait()
+        if not self._asked:
+            self._failed(NodeFailed(self.name, self.words_of_end()))
+
+    def words_of_end(self) -> str:
+        """Return the message for an unexpected exit, with the last lines of the log."""
+        return f"node {self.name} ended by itself; see {self.log}{self.tail()}"
+
+    def tail(self) -> str:
+        """Return the last lines of the log, each preceded by a line break.
+
+        Indented lines are skipped: they are stack traces.
+        """
+        tail: deque[str] = deque(maxlen=LOG_TAIL_LINES)
+        with contextlib.suppress(OSError), self.log.open(errors="replace") as lines:
+            tail.extend(line.rstrip() for line in lines if line.strip() and not line[0].isspace())
+        return "".join(f"\n    {line}" for line in tail)
+
+    @property
+    def pid(self) -> int | None:
+        """Return the process id of the database itself, while it runs."""
+        return next(iter(self.pids()), None)
+
+    def pids(self) -> list[int]:
+        """Return all processes of the node, the database itself first."""
+        return [
+            pid
+            for process in self._running
+            if process.returncode is None
+            for pid in _programs(process.pid)
+        ]
+
+    def cpu_so_far(self) -> float:
+        """Return the node's CPU time in seconds, summed across restarts."""
+        return self.cpu_seconds + sum(map(cpu_s, self.pids()))
+
+    async def kill(self) -> Evidence:
+        """Kill all processes of the node with SIGKILL."""
+        was_running, pids = self.is_running, self.pids()
+        if pids:  # if one program has crashed, the others still run and hold their ports
+            await self._end(signal.SIGKILL, pids)
+        if not was_running:
+            return Evidence(f"{self.name} was not running", False)
+        return Evidence(f"{self.name} (pid {pids[0]}) ended by SIGKILL", True)
+
+    async def release(self) -> None:
+        """Kill the node and delete all but its log: some databases preallocate 100 MB per node."""
+        self._released = True
+        async with self._starting:  # a program that is being started has no pid yet
+            await self.kill()
+        await asyncio.to_thread(self.wipe)
+
+    async def terminate(self) -> Evidence:
+        """Shut the node down gracefully; kill it if it still runs after ``STOP_TIMEOUT_S``."""
+        if not self.is_running:
+            return Evidence(f"{self.name} was not running", False)
+        pids = self.pids()
+        await self.resume()
+        # Each program shuts down its own child processes.
+        parents = [_programs(process.pid)[0] for process in self._running]
+        try:
+            async with asyncio.timeout(STOP_TIMEOUT_S):
+                await self._end(self._ends_by, parents)
+        except TimeoutError:
+            await self._end(signal.SIGKILL, self.pids())
+            message = f"did not end by itself within {STOP_TIMEOUT_S:g} s"
+            return Evidence(f"{self.name} (pid {pids[0]}) {message}", False)
+        return Evidence(f"{self.name} (pid {pids[0]}) ended by itself when asked", True)
+
+    async def _end(self, number: signal.Signals, pids: Sequence[int]) -> None:
+        """Send a signal to ``pids`` and wait until all of the node's programs have exited."""
+        self._asked = True
+        cpu_seconds = self.cpu_so_far()
+        self._signal(number, pids)
+        for process in self._running:
+            await process.wait()
+        self.cpu_seconds, self._running = cpu_seconds, []
+
+    async def pause(self) -> Evidence:
+        """Pause all processes with SIGSTOP, and confirm in /proc that they have stopped."""
+        self.paused = self.is_running
+        return await self._change(signal.SIGSTOP, "TXZ", "stopped")
+
+    async def resume(self) -> Evidence:
+        """Resume all processes with SIGCONT."""
+        if not self.paused:
+            return Evidence(f"{self.name} was not paused", True)
+        evidence = await self._change(signal.SIGCONT, "RSDIXZ", "running")
+        self.paused = False
+        return evidence
+
+    async def _change(self, number: signal.Signals, wanted: str, name: str) -> Evidence:
+        if not self.is_running:
+            return Evidence(f"{self.name} was not running", False)
+        try:
+            async with asyncio.timeout(STATE_CHANGE_S):
+                # Repeat, since a process may have forked just before it stopped.
+                while pending := [
+                    pid for pid in self.pids() if process_state(pid) not in wanted + "XZ"
+                ]:
+                    self._signal(number, pending)
+                    await asyncio.sleep(STATE_POLL_S)
+        except TimeoutError:
+            return Evidence(f"{self.name} (pid {pending[0]}) is not {name}", False)
+        pids = self.pids()
+        many = f", {len(pids)} processes" if len(pids) > 1 else ""
+        return Evidence(f"{self.name} (pid {pids[0]}{many}) is {name}", True)
+
+    def wipe(self) -> Evidence:
+        """Delete all files of a node that is down, except its log."""
+        assert not self.is_running, "a running node's files are not taken away"
+        size = 0
+        for path in self.host.folder.iterdir():
+            if path != self.log:
+                size += sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
+                shutil.rmtree(path) if path.is_dir() else path.unlink()
+        return Evidence(f"the files of {self.name} ({size} bytes) are gone", size > 0)
+
+    def _signal(self, number: signal.Signals, pids: Sequence[int]) -> None:
+        for pid in pids:
+            with contextlib.suppress(ProcessLookupError):
+                os.kill(pid, number)
+
+
+def _programs(pid: int) -> list[int]:
+    """Return the processes of the program that was started as ``pid``, parents first."""
+    pids = list(descendants(pid))
+    # With namespaces, skip the first process: it is ``unshare``, which only waits for the program.
+    # Before the program starts and after it exits, that is the only process.
+    return pids[1:] or pids if namespaces() else pids

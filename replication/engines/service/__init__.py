@@ -1,0 +1,1 @@
+"""The cluster daemon: long-running clusters for ``replication up`` and the pytest fixture."""

@@ -1,0 +1,120 @@
+"""Infers the role of each column of an imported table from its name."""
+
+import re
+from collections.abc import Sequence
+from dataclasses import dataclass
+
+from replication.errors import ConfigError
+from replication.formats.names import plain
+
+ROLES: dict[str, tuple[str, ...]] = {
+    role: tuple(names.split())
+    for role, names in (
+        ("client", "client process thread worker session pid connection goroutine user host node"),
+        ("start", "start begin began begun started call called invoke invoked invocation time "
+                  "timestamp ts t at date datetime when"),
+        ("end", "end ended finish finished return returned complete completed completion stop "
+                "stopped done response ack ret"),
+        ("operation", "op f operation action method command verb function kind type call"),
+        ("key", "key k object register item resource account path url table row topic"),
+        ("value", "value v val arg args argument input written new to data payload amount element "
+                  "request"),
+        ("expected", "expected expect from old compare previous prev"),
+        ("result", "result output out ret read got observed answer reply response return returned "
+                   "balance"),
+        ("duration", "duration elapsed latency took"),
+        ("outcome", "ok status outcome success succeeded state code result type"),
+        ("error", "error err exception reason"),
+    )
+}  # fmt: skip
+_UNITS_NS = {"ns": 1, "us": 1_000, "µs": 1_000, "ms": 1_000_000, "s": 1_000_000_000}
+_SPELLED = {"nanos": "ns", "nanoseconds": "ns", "micros": "us", "microseconds": "us", "μs": "us",
+            "usec": "us", "millis": "ms", "milliseconds": "ms", "msec": "ms", "sec": "s",
+            "secs": "s", "seconds": "s"}  # fmt: skip
+_OF_TIMES = ("time", "at", "timestamp", "ts", "date")
+_FILLING = (*_OF_TIMES, "id", "value", "name", "number")
+EXPECTED = "expected columns like client, op, key, value, result, start, end"
+
+
+@dataclass(slots=True)
+class Columns:
+    """The column index of each role, and the time units that column names specify."""
+
+    places: dict[str, int]
+    units_ns: dict[str, int]
+    unused: list[str]  # names of the other columns
+
+    def __contains__(self, role: str) -> bool:
+        return role in self.places
+
+
+@dataclass(slots=True)
+class _Named:
+    """A column and the roles that its name allows, most likely first."""
+
+    place: int
+    roles: list[str]
+    rank: int  # position among the names of its first role: "start" comes before "ts"
+    unit_ns: int | None
+
+
+def recognized(names: Sequence[str]) -> Columns:
+    """Assign each role to at most one column. The remaining columns are listed as unused."""
+    columns = Columns({}, {}, [])
+    # Unambiguous columns are assigned first: "return" is a time, unless there is an "end".
+    for column in sorted(
+        (_named(place, name) for place, name in enumerate(names)),
+        key=lambda named: (len(named.roles), named.rank, named.place),
+    ):
+        role = next((role for role in column.roles if role not in columns.places), None)
+        if role is None:
+            columns.unused.append(names[column.place].strip())
+            continue
+        columns.places[role] = column.place
+        if column.unit_ns is not None:
+            columns.units_ns[role] = column.unit_ns
+    columns.unused = [name for name in columns.unused if name]
+    return columns
+
+
+def lacking(columns: Columns) -> str | None:
+    """Return a message that names the missing required columns, or None."""
+    missing = []
+    if "operation" not in columns:
+        missing.append("what was done (op)")
+    if "start" not in columns:
+        missing.append("when it began (start)")
+    if "end" not in columns and "duration" not in columns:
+        missing.append("when it ended (end)")
+    return f"no column says {' and '.join(missing)}" if missing else None
+
+
+def _named(place: int, name: str) -> _Named:
+    words = [part for part in re.split(r"[-()\[\]]+", plain(name)) if part]
+    unit_ns = None
+    if len(words) > 1:
+        unit_ns = _UNITS_NS.get(_SPELLED.get(words[-1], words[-1]))
+        if unit_ns is not None:
+            words.pop()
+    significant = [part for part in words if part not in _FILLING] or words[:1]
+    # "Request method" is a method, "start of call" a start.
+    word = next(
+        (
+            candidate
+            for candidate in ("-".join(significant), *significant[::-1])
+            if _roles(candidate)
+        ),
+        "",
+    )
+    roles = _roles(word)
+    if len(words) > 1 and not {*words}.isdisjoint(_OF_TIMES):
+        roles = [role for role in roles if role in ("start", "end", "duration")] or roles
+    return _Named(place, roles, ROLES[roles[0]].index(word) if roles else 0, unit_ns)
+
+
+def _roles(word: str) -> list[str]:
+    return [role for role, names in ROLES.items() if word in names]
+
+
+def refuse(place: str, line: int, words: str) -> ConfigError:
+    return ConfigError([f"{place}:{line}: {words}, {EXPECTED}"])

@@ -1,0 +1,129 @@
+"""Fast parser for histories with one event per line, as all of Jepsen's tools write them.
+
+Most of EDN is JSON with different punctuation. So a block of simple lines is converted to JSON by
+string replacement, and ``json`` parses that in a quarter of the time that ``edn`` takes
+(tests/benchmarks/transactions.py). A line with a string or a nested map goes to the full EDN
+parser.
+"""
+
+import json
+import re
+from collections.abc import Iterator
+from typing import Any
+
+from replication.errors import ConfigError
+from replication.formats.edn import Reader
+
+_BLOCK_CHARACTERS = 1 << 20
+_KEYWORD = re.compile(r":[A-Za-z][\w-]*")
+_MARK = "~"  # replaces the colon of a keyword that is already converted
+_TRUTH = ("true", "false")  # Python's booleans compare equal to 1 and 0
+_SIGNS = (
+    ("{", "["),
+    ("}", "]"),
+    (", ", " "),
+    (" ", ","),
+    (",nil", ",null"),
+    ("[nil", "[null"),
+    ("\n", ","),
+    (f'"{_MARK}', '":'),
+)
+
+
+class NotLinesError(Exception):
+    """The text is not in the one-event-per-line form that this module parses."""
+
+
+def events(text: str, place: str) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield (line, event) from EDN or JSON. EDN keywords keep their colons.
+
+    Raises NotLinesError if an event spans lines, or a line is not an event.
+    """
+    keywords: dict[str, str] = {}
+    for first, block in _blocks(text):
+        if any(word in block for word in _TRUTH):
+            raise NotLinesError
+        lines = block.replace("#jepsen.history.Op{", "{").splitlines()
+        if text[:100].lstrip("[ \t\r\n")[:2] == '{"':
+            yield from _of_json(lines, first)
+        else:
+            yield from _of_edn(lines, first, place, keywords)
+
+
+def _blocks(text: str) -> Iterator[tuple[int, str]]:
+    """Yield (first line number, block) for blocks of whole lines of about a megabyte."""
+    begin, line = 0, 1
+    while begin < len(text):
+        end = text.find("\n", begin + _BLOCK_CHARACTERS)
+        end = len(text) if end < 0 else end + 1
+        yield line, text[begin:end]
+        line += text.count("\n", begin, end)
+        begin = end
+
+
+def _of_json(lines: list[str], first: int) -> Iterator[tuple[int, dict[str, Any]]]:
+    """Yield the events of JSON Lines, or of an array with one event per line."""
+    stripped = {number: line.strip(" \t[,]") for number, line in enumerate(lines, first)}
+    numbers = [number for number, line in stripped.items() if line]
+    try:
+        records = json.loads(f"[{','.join(stripped[number] for number in numbers)}]")
+    except ValueError:
+        raise NotLinesError from None
+    if len(records) != len(numbers) or not all(isinstance(record, dict) for record in records):
+        raise NotLinesError
+    yield from zip(numbers, records, strict=True)
+
+
+def _of_edn(
+    lines: list[str], first: int, place: str, keywords: dict[str, str]
+) -> Iterator[tuple[int, dict[str, Any]]]:
+    plain: list[str] = []
+    numbers: list[int] = []
+    others: dict[int, dict[str, Any]] = {}
+    for number, line in enumerate(lines, first):
+        if line.startswith("{:") and line.endswith("}") and not _is_special(line):
+            plain.append(line)
+            numbers.append(number)
+        elif line.strip() and not line.lstrip().startswith(";"):
+            others[number] = _alone(line, number, place)
+    decoded = _decoded("\n".join(plain), keywords) if plain else []
+    if decoded is None or len(decoded) != len(plain):
+        decoded = [_alone(line, number, place) for line, number in zip(plain, numbers, strict=True)]
+    events = zip(numbers, decoded, strict=True)
+    yield from sorted([*events, *others.items()], key=lambda pair: pair[0]) if others else events
+
+
+def _is_special(line: str) -> bool:
+    """Return whether the line has a string or a nested map, and so needs the full parser."""
+    return '"' in line or line.count("{") > 1
+
+
+def _decoded(block: str, keywords: dict[str, str]) -> list[dict[str, Any]] | None:
+    """Return the events of simple lines, or None if the conversion to JSON fails."""
+    if _MARK in block:
+        return None
+    for retry in (False, True):
+        if retry:  # the block may have a new keyword
+            keywords.update({word: f'"{_MARK}{word[1:]}"' for word in set(_KEYWORD.findall(block))})
+        text = block
+        # Longest first: one keyword may be a prefix of another.
+        for keyword in sorted(keywords, key=len, reverse=True):
+            text = text.replace(keyword, keywords[keyword])
+        for edn_text, json_text in _SIGNS:
+            text = text.replace(edn_text, json_text)
+        try:
+            records = json.loads(f"[{text}]")
+            return [dict(zip(record[::2], record[1::2], strict=True)) for record in records]
+        except (TypeError, ValueError):
+            continue
+    return None
+
+
+def _alone(line: str, number: int, place: str) -> dict[str, Any]:
+    try:
+        forms = [form for _, form in Reader(line, place).records()]
+    except ConfigError:
+        raise NotLinesError from None
+    if len(forms) != 1 or not isinstance(forms[0], dict):
+        raise NotLinesError
+    return forms[0]

@@ -1,0 +1,175 @@
+"""Fast loader for our JSON Lines: a million operations into columns, without an object each.
+
+msgspec decodes only the declared fields, in a sixth of the time that ``json`` takes
+(tests/benchmarks/checkers.py). Keys with a violation are read again as full operations, to explain
+the violation.
+"""
+
+import json
+from collections import Counter, defaultdict
+from collections.abc import Callable, Iterable, Iterator
+from itertools import count
+
+import msgspec
+import numpy as np
+
+from replication.analysis.checks import linearizability
+from replication.analysis.findings import Coverage, Finding
+from replication.analysis.linearizability.search import Budget
+from replication.analysis.linearizability.zones import (
+    INITIAL_VALUE,
+    Ints,
+    RegisterColumns,
+    contradictions,
+)
+from replication.analysis.verdicts import conclude_file, counted
+from replication.analysis.view import NEVER, View
+from replication.errors import ConfigError
+from replication.history import History, OperationKind, Outcome
+from replication.history.files import header_from, operation_from
+from replication.promises import Promises
+
+
+class _Version(msgspec.Struct, gc=False):
+    write_id: str
+
+
+class _Operation(msgspec.Struct, gc=False, tag="operation"):
+    kind: OperationKind
+    key: str
+    outcome: Outcome
+    invoke_ns: int
+    complete_ns: int | None = None
+    write_id: str | None = None
+    update: str | None = None
+    seen: list[_Version] = []  # msgspec copies an empty default
+
+
+class _Header(msgspec.Struct, tag="header"):
+    pass
+
+
+class _Fault(msgspec.Struct, tag="fault"):
+    pass
+
+
+_LINE = msgspec.json.Decoder(_Operation | _Header | _Fault)
+
+
+class Loaded:
+    """The acknowledged reads and possibly applied writes of ``history.jsonl``, as columns.
+
+    Values are hashes of write IDs, renumbered densely. If two writes collide, they appear in
+    ``contradictions(...).repeated`` and their key is checked from the full operations. A collision
+    can therefore hide only a read of a write that is missing from the history (probability 2^-44
+    for a million operations).
+
+    Raises ConfigError with the line, the column if known, and the expected input.
+    """
+
+    def __init__(self, lines: Iterable[bytes], place: str) -> None:
+        self.keys: defaultdict[str, int] = defaultdict(count().__next__)  # key to number
+        self.apart: set[str] = set()  # keys with CAS or siblings, which columns cannot check
+        self._tally: Counter[tuple[OperationKind, Outcome]] = Counter()
+        self._line = 0
+        try:
+            self.columns = RegisterColumns.of(self._rows(lines))
+        except (msgspec.MsgspecError, ValueError, OverflowError) as error:
+            raise _problem(f"{place}:{self._line}", error) from None
+        if not self._tally:
+            raise ConfigError([f"{place}: no operation, expected lines of type operation"])
+        self.columns.value = _numbered(self.columns.value)
+
+    def _rows(self, lines: Iterable[bytes]) -> Iterator[tuple[int, int, bool, int, int]]:
+        """Yield (key, hash of the write id, whether it is a write, begin, end)."""
+        decode, keys, tally = _LINE.decode, self.keys, self._tally
+        for self._line, raw in enumerate(lines, 1):
+            line = decode(raw)
+            if not isinstance(line, _Operation):
+                continue
+            kind, outcome, end_ns = line.kind, line.outcome, line.complete_ns
+            tally[kind, outcome] += 1
+            if kind is OperationKind.GET:
+                if outcome is not Outcome.OK:
+                    continue
+                if end_ns is None:
+                    raise ValueError("a read that is ok without complete_ns, expected one")
+                if len(line.seen) > 1:
+                    self.apart.add(line.key)
+                    continue
+                seen = hash(line.seen[0].write_id) if line.seen else INITIAL_VALUE
+                yield keys[line.key], seen, False, line.invoke_ns, end_ns
+            elif line.update is not None:
+                raise ValueError(
+                    "an update that the store merges, which no register does: check its run, or "
+                    "what `replication export` makes of it"
+                )
+            elif line.write_id is None:
+                raise ValueError(f"a {kind} without write_id, expected one")
+            elif kind is OperationKind.COMPARE_AND_SET:
+                self.apart.add(line.key)
+            else:
+                key = keys[line.key]
+                if end_ns is None or outcome is Outcome.UNKNOWN:
+                    end_ns = NEVER
+                if outcome is not Outcome.FAIL:
+                    yield key, hash(line.write_id), True, line.invoke_ns, end_ns
+
+    @property
+    def coverage(self) -> Coverage:
+        """Counts of the loaded operations and keys."""
+        coverage = counted(self._tally, len(self.keys.keys() | self.apart))
+        coverage.by_outcome = {
+            name: amount for name, amount in coverage.by_outcome.items() if amount
+        }
+        return coverage
+
+
+def _numbered(hashes: Ints) -> Ints:
+    known, numbers = np.unique(hashes, return_inverse=True)
+    # No string hashes to -1, so -1 marks the initial value. It sorts among the other hashes.
+    initial = np.searchsorted(known, INITIAL_VALUE)
+    if initial < len(known) and known[initial] == INITIAL_VALUE:
+        numbers = np.where(numbers == initial, INITIAL_VALUE, numbers - (numbers > initial))
+    return numbers.astype(np.int64)
+
+
+def judge_lines(lines: Callable[[], Iterable[bytes]], place: str, budget: Budget) -> Finding:
+    """Check whether a history in our own format is linearizable, key by key.
+
+    Each call of ``lines`` must return the file from its start.
+    """
+    loaded = Loaded(lines(), place)
+    violations = contradictions(loaded.columns)
+    rows = {row for group in violations.rows for row in group} | set(violations.repeated.tolist())
+    names = list(loaded.keys)
+    recheck = {names[loaded.columns.key[row]] for row in rows} | loaded.apart
+    view = View(_history(lines() if recheck else (), place, recheck))
+    finding = linearizability.judge(view, loaded.coverage, budget)
+    return conclude_file(finding, view.problems[:3])
+
+
+def _history(lines: Iterable[bytes], place: str, keys: set[str]) -> History:
+    """Return a history of the operations on ``keys``. The index of an operation is its line."""
+    promises = Promises("", one_order=True, durable=True, fresh=True)
+    # Without a header, nodes, clients and times are unknown.
+    history = History("leader", "", place, promises, False, 0, [], {}, 0, 0, 0, 0, 0)
+    for number, raw in enumerate(lines, 1):
+        line, where = _LINE.decode(raw), f"{place}:{number}"
+        if isinstance(line, _Header):
+            history = header_from(where, json.loads(raw))
+        elif isinstance(line, _Operation) and line.key in keys:
+            record = {**json.loads(raw), "index": number}
+            history.operations.append(operation_from(where, record))
+    return history
+
+
+def _problem(where: str, error: Exception) -> ConfigError:
+    """Return a located error. msgspec gives a byte offset, or the path of a mistyped field."""
+    message = str(error)
+    before, byte, position = message.partition("(byte ")
+    if byte:
+        reason = before.strip().removeprefix("JSON is malformed: ")
+        column = int(position.rstrip(")")) + 1
+        return ConfigError([f"{where}: column {column}: {reason}, expected one JSON object"])
+    return ConfigError([f"{where}: {message[:1].lower()}{message[1:]}"])

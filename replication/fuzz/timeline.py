@@ -1,0 +1,121 @@
+"""A text timeline of a simulation, for shrunk failures."""
+
+from collections.abc import Iterator
+
+from replication.fuzz.seeds import Failure
+from replication.history import History, NodeEvent, Operation, OperationKind, Outcome, Phase
+from replication.protocol import MILLISECOND_NS
+from replication.wording import phrases
+
+Moment = tuple[int, str]
+
+_TOLD = {
+    *("log_truncated", "snapshot_taken", "snapshot_installed", "leadership_transfer"),
+    *("siblings_created", "siblings_resolved", "version_dropped", "siblings_excessive"),
+    *("read_repaired", "replica_synced", "tombstone_purged", "delete_undone"),
+    *("hint_stored", "hints_delivered", "hint_expired", "hint_refused"),
+    *("ring_changed", "partitions_moved", "writes_mixed", "proposal_recovered"),
+    *("suspicion_raised", "suspicion_refuted"),
+}
+
+
+def story(history: History, failure: Failure | None) -> list[str]:
+    """Return one line per event, with times in milliseconds after the start of the load."""
+    start_ns = history.load_start_ns
+    moments = [*_faults(history), *_events(history), *_operations(history)]
+    lines = [
+        f"{(time_ns - start_ns) / MILLISECOND_NS:10.1f} ms  {text}"
+        for time_ns, text in sorted(moments, key=lambda moment: moment[0])
+    ]
+    if failure is not None:
+        when = (
+            ""
+            if failure.time_ns is None
+            else f"{(failure.time_ns - start_ns) / MILLISECOND_NS:.1f} ms: "
+        )
+        lines.append(f"{when}{failure.check} is broken. {failure.text}")
+    return lines
+
+
+def _faults(history: History) -> Iterator[Moment]:
+    for fault in history.faults:
+        evidence = "; ".join(fault.evidence)
+        if fault.injected_ns is None:
+            yield fault.planned_ns, f"fault {fault.number} was not injected: {fault.problem}"
+            continue
+        yield fault.injected_ns, f"fault {fault.number}: {fault.words} ({evidence})"
+        if fault.healed_ns is not None and fault.healed_ns > fault.injected_ns:
+            yield fault.healed_ns, f"fault {fault.number} is healed"
+
+
+def _events(history: History) -> Iterator[Moment]:
+    for event in history.events:
+        if _matters(event):
+            yield event.time_ns, f"{event.node} {phrases.event(event)}"
+
+
+def _matters(event: NodeEvent) -> bool:
+    """Return whether an event belongs in the timeline; those that change nothing do not."""
+    fields = event.fields
+    match event.name:
+        case "node_started":
+            return event.time_ns > 0
+        case "role_changed":
+            return bool(fields["role"] == "leader")
+        case "election_started":
+            return not fields["pre_vote"]
+        case "vote_cast":
+            return bool(fields["granted"] and not fields["pre_vote"])
+        case "configuration_changed":
+            return not fields["committed"]
+        case "lease_changed":
+            return not fields["held"]
+        case "incarnation_learned":
+            return bool(event.node == fields["peer"])
+    return event.name in _TOLD
+
+
+def _operations(history: History) -> Iterator[Moment]:
+    for operation in history.operations:
+        request = _asked(operation)
+        if operation.complete_ns is None:
+            yield operation.invoke_ns, f"{operation.client} asks to {request}; the run ends first"
+            continue
+        if operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
+            yield operation.complete_ns, f"read back: {operation.key} holds {_seen(operation)}"
+            continue
+        yield operation.invoke_ns, f"{operation.client} asks to {request}"
+        yield operation.complete_ns, f"{operation.client}: {_answered(operation)} ({request})"
+
+
+def _asked(operation: Operation) -> str:
+    name = "" if operation.write_id is None else f" ({operation.write_id})"
+    based = f", having read {', '.join(operation.based_on)}" if operation.based_on else ""
+    match operation.kind:
+        case OperationKind.GET:
+            level = f" at level {operation.consistency}" if operation.consistency else ""
+            return f"get {operation.key}{level}"
+        case OperationKind.DELETE:
+            return f"delete {operation.key}{name}{based}"
+        case OperationKind.COMPARE_AND_SET:
+            expected = "nothing" if operation.expected is None else operation.expected
+            return f"set {operation.key} from {expected} to {operation.value}{name}"
+        case OperationKind.PUT:
+            return f"put {operation.key}{name}{based}"
+
+
+def _answered(operation: Operation) -> str:
+    if operation.outcome is Outcome.OK:
+        result = "" if operation.kind.is_write else f": {_seen(operation)}"
+        by = f", counting {', '.join(operation.replicas)}" if operation.replicas else ""
+        return f"ok from {operation.node}{by}{result}"
+    return f"{operation.outcome.value} at {operation.node}: {operation.error}"
+
+
+def _seen(operation: Operation) -> str:
+    if not operation.seen:
+        return "nothing"
+    return " and ".join(
+        f"{version.write_id}{' (deleted)' if version.tombstone else ''}"
+        for version in operation.seen
+    )

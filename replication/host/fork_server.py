@@ -1,0 +1,144 @@
+"""Fork server: imports a node's modules once, then forks a node on each launcher request.
+
+``python -m replication.host.fork_server DESCRIPTOR BACKEND FOLDER``
+
+Five interpreters that import the same modules at the same time keep two cores busy for half a
+second; here only one imports them. gRPC allows a fork as long as none of its objects exists, so
+none is created before the fork.
+
+DESCRIPTOR is one end of a Unix socket pair (SOCK_SEQPACKET). Its messages are:
+
+    NODE, and three descriptors    start the node of FOLDER/NODE/config.json, with these as its
+                                   standard input, output and error (``replication.host.config``)
+    forked PID, and a pidfd        the reply; one per request, in request order
+    refused REASON                 the reply when the operating system is out of resources
+    ended PID CODE                 a node has exited; CODE is as in ``subprocess``
+
+When the launcher closes the socket, this process kills all nodes with SIGKILL and exits. Its death
+kills them too: every node asks the kernel to be killed when its parent dies.
+"""
+
+import contextlib
+import ctypes
+import gc
+import os
+import select
+import signal
+import socket
+import sys
+from pathlib import Path
+
+from replication.host.config import CONFIG_FILE, EXIT_BUG, EXIT_OK, ZYGOTE_MESSAGE_MAX
+from replication.host.parent_watch import die_with_launcher
+from replication.host.pidfd import open_pidfd
+
+_PR_SET_NAME = 15
+
+
+def main(descriptor: int, backend: str, folder: Path) -> None:
+    """Serve the launcher until it closes the socket."""
+    die_with_launcher()
+    launcher = socket.socket(fileno=descriptor)
+    _import_all(backend)
+    nodes: dict[int, int] = {}  # pidfd -> process id
+    events = select.poll()
+    events.register(launcher, select.POLLIN)
+    while True:
+        for ready, _ in events.poll():
+            if ready != descriptor:
+                events.unregister(ready)
+                _tell(launcher, b"ended %d %d" % _reap(nodes, ready))
+                continue
+            node, streams = _listen(launcher)
+            if not node:
+                _end(nodes)
+                return
+            if pidfd := _fork(launcher, nodes, folder / node / CONFIG_FILE, streams):
+                events.register(pidfd, select.POLLIN)
+
+
+def _import_all(backend: str) -> None:
+    """Import everything that a node needs, and hide it from the garbage collector."""
+    from replication.backends.registry import load_backend
+    from replication.host import main as _main  # noqa: F401
+    from replication.host import process as _process  # noqa: F401
+
+    # Nodes report a broken backend themselves, each in its log.
+    with contextlib.suppress(Exception):
+        load_backend(backend)
+    gc.collect()
+    gc.freeze()
+
+
+def _fork(launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]) -> int:
+    """Fork a node, reply to the launcher, and return the node's pidfd; 0 on failure."""
+    try:
+        pid = os.fork()
+        if pid == 0:
+            _be_node(launcher, nodes, config, streams)
+        pidfd = open_pidfd(pid)
+    except OSError as error:
+        _tell(launcher, b"refused " + str(error).encode())
+        return 0
+    finally:
+        for stream in streams:
+            os.close(stream)
+    nodes[pidfd] = pid
+    _tell(launcher, b"forked %d" % pid, pidfd)
+    return pidfd
+
+
+def _be_node(
+    launcher: socket.socket, nodes: dict[int, int], config: Path, streams: list[int]
+) -> None:
+    """Run the node in the forked child; never returns."""
+    try:
+        launcher.close()
+        for pidfd in nodes:
+            os.close(pidfd)
+        for number, stream in enumerate(streams):
+            os.dup2(stream, number)
+            os.close(stream)
+        # Set the name shown by ps and top: all nodes inherit the zygote's command line.
+        ctypes.CDLL(None).prctl(_PR_SET_NAME, f"node {config.parent.name}".encode(), 0, 0, 0)
+        from replication.host.main import run_and_exit
+
+        run_and_exit(str(config))
+    finally:
+        os._exit(EXIT_BUG)
+
+
+def _listen(launcher: socket.socket) -> tuple[str, list[int]]:
+    """Return the requested node's name and streams; the name is empty if the launcher is gone."""
+    try:
+        request, streams, _, _ = socket.recv_fds(launcher, ZYGOTE_MESSAGE_MAX, 3)
+    except OSError:
+        return "", []
+    return request.decode(), streams
+
+
+def _tell(launcher: socket.socket, words: bytes, *descriptors: int) -> None:
+    # If the launcher has disconnected, the next poll detects it.
+    with contextlib.suppress(OSError):
+        socket.send_fds(launcher, [words], descriptors)
+
+
+def _reap(nodes: dict[int, int], pidfd: int) -> tuple[int, int]:
+    """Reap a node that has ended; return its process id and exit code."""
+    pid = nodes.pop(pidfd)
+    os.close(pidfd)
+    _, status = os.waitpid(pid, 0)
+    return pid, os.waitstatus_to_exitcode(status)
+
+
+def _end(nodes: dict[int, int]) -> None:
+    for pid in nodes.values():
+        os.kill(pid, signal.SIGKILL)
+    for pidfd in list(nodes):
+        _reap(nodes, pidfd)
+
+
+if __name__ == "__main__":
+    main(int(sys.argv[1]), sys.argv[2], Path(sys.argv[3]))
+    # Everything has ended. Finalising the interpreter would only cost time.
+    os._exit(EXIT_OK)

@@ -1,0 +1,86 @@
+"""A program as one side of a comparison: ``--leader node:./my-node``."""
+
+import os
+from collections.abc import Iterable
+from dataclasses import dataclass
+from pathlib import Path
+
+from replication.errors import ConfigError
+from replication.maelstrom.system import Programs
+from replication.promises import Promises
+from replication.protocol import Backend, Family, setting
+
+ELF, SCRIPT = b"\x7fELF", b"#!"
+FIRST_LINE_MAX = 256
+
+
+@dataclass(frozen=True, slots=True)
+class NodeSettings:
+    """Settings of a program backend."""
+
+    first: int = setting(1, "the number of n1 for the program; 0: as with Maelstrom's --node-count")
+
+    def problems(self, members: int) -> Iterable[str]:
+        if self.first not in (0, 1):
+            yield f"first is {self.first}, expected 0 or 1"
+
+
+def program(name: str) -> Backend:
+    """Return the backend for "leader:PATH" or "leaderless:PATH"; the default side is leader.
+
+    Raises ConfigError if the path is not a program that can be started.
+    """
+    side, _, location = name.partition(":")
+    if side not in [*Family]:
+        side, location = Family.LEADER, name
+    if not location:
+        raise ConfigError(["expected the path of a program, such as node:./my-node"])
+    path = Path(location).expanduser()
+    if problem := _problem(path):
+        raise ConfigError([f"{location}: {problem}"])
+    family = Family(side)
+    return Backend(
+        name="node",
+        family=family,
+        title=path.name,
+        settings_type=NodeSettings,
+        consistencies=frozenset(),
+        # "A workload for a linearizable key-value store" (doc/workloads.md, "Lin-kv")
+        promises=lambda settings, members: Promises(
+            "What Maelstrom's workloads ask for: reads and writes are linearizable, or no element "
+            "of a set is lost.",
+            one_order=True,
+            durable=True,
+            fresh=True,
+            converges=True,
+            counters_and_sets=True,
+            has_leader=family is Family.LEADER,
+            forwards=True,  # or replies temporarily-unavailable (doc/protocol.md, "Errors", 11)
+        ),
+        system=Programs,
+        program=str(path.resolve()),
+        fixed_members=True,
+    )
+
+
+def _problem(path: Path) -> str:
+    """Return why a program can't be started, "" if it can."""
+    if not path.exists():
+        return "there is no such program"
+    if path.is_dir():
+        return "this is a folder, expected a program"
+    if not os.access(path, os.X_OK):
+        return f"it is not executable, expected: chmod +x {path}"
+    with path.open("rb") as file:
+        head = file.read(FIRST_LINE_MAX)
+    if head.startswith(ELF):
+        return ""
+    if not head.startswith(SCRIPT):
+        return "its first line has to say what runs it, such as #!/usr/bin/env python3"
+    line, _, _ = head.partition(b"\n")
+    if line.endswith(b"\r"):
+        return "its first line ends as on Windows (CR LF), expected LF alone"
+    interpreter = line.removeprefix(SCRIPT).decode(errors="replace").split()
+    if not interpreter or not Path(interpreter[0]).exists():
+        return f"its first line names {' '.join(interpreter) or 'nothing'}, which is not there"
+    return ""

@@ -1,0 +1,251 @@
+"""Failover charts of both sides, aligned at the fault: a waterfall and a zoomed timeline.
+
+The timeline has a lane per node and per client. A side with a leader also gets a further zoomed
+panel of its election, which is too short to see at the scale of the whole failover.
+"""
+
+from collections.abc import Iterable, Sequence
+from dataclasses import dataclass, replace
+
+from markupsafe import Markup
+
+from replication.analysis.records.diagrams import FailoverPicture
+from replication.analysis.records.service import Failover
+from replication.report import formats, lanes, svg, timeline_chart
+from replication.report.lanes import Drawing
+from replication.report.model import Head, Summary
+
+WIDTH = 1040
+LEFT = 78
+RIGHT = 14
+HEAD_HEIGHT = 30
+NODE_PITCH = 22
+LARGE_PITCH = 34
+AXIS_HEIGHT = 30
+PANEL_GAP = 20
+CLIENTS_GAP = 10
+CLIENTS_MAX = 16
+MIN_SPAN_NS = 200_000_000
+LABEL_SIZE = 10.5
+
+STEPS_LEFT = 210
+STEPS_RIGHT = 90  # room for the last number
+STEP_HEIGHT = 24
+BAR_HEIGHT = 12
+
+Steps = Sequence[tuple[str, int]]  # name, nanoseconds after the fault
+
+
+def _by_fault(summary: Summary) -> dict[int, list[tuple[Head, Failover]]]:
+    """Return the failovers of both sides, by the number of the fault."""
+    failovers: dict[int, list[tuple[Head, Failover]]] = {}
+    for head in summary.heads:
+        for failover in head.found.failovers:
+            failovers.setdefault(failover.fault, []).append((head, failover))
+    return dict(sorted(failovers.items()))
+
+
+def waterfalls(summary: Summary) -> Iterable[tuple[str, Markup]]:
+    """Yield (title, drawing) for every fault that has a step to show."""
+    for number, failovers in _by_fault(summary).items():
+        blocks = [
+            (str(head), failover, steps)
+            for head, failover in failovers
+            if (steps := _steps(failover))
+        ]
+        if blocks:
+            title = f"Fault {number}: {blocks[0][1].words}"
+            yield title, _waterfall([(title, steps) for title, _, steps in blocks])
+
+
+def _steps(failover: Failover) -> Steps:
+    """Return the observed steps in time order."""
+    steps = [(step.name, step.after_fault_ns) for step in failover.steps]
+    seen = [(name, after_ns) for name, after_ns in steps if after_ns is not None]
+    return sorted(seen, key=lambda step: step[1])
+
+
+def _waterfall(blocks: Sequence[tuple[str, Steps]]) -> Markup:
+    longest = max(steps[-1][1] for _, steps in blocks)
+    x = svg.Linear(0.0, max(longest / 1_000_000, 1), STEPS_LEFT, WIDTH - STEPS_RIGHT)
+    parts: list[str] = []
+    top = 0.0
+    for title, steps in blocks:
+        parts.append(svg.text(title, STEPS_LEFT, top + 18, "side-title"))
+        top += 28
+        before = x.at(0)
+        for name, after_ns in steps:
+            parts += _step(name, after_ns, x, before, top)
+            before = x.at(after_ns / 1_000_000)
+            top += STEP_HEIGHT
+        top += 8
+    grid: list[str] = []
+    for tick in x.ticks(8):
+        grid.append(svg.line(x.at(tick), 4, x.at(tick), top, "grid"))
+        label = formats.setting_duration(tick * 1_000_000) if tick else "fault"
+        grid.append(svg.text(label, x.at(tick), top + 16, "tick middle"))
+    label = "Steps of the failover after the fault; the table below has the same numbers"
+    return svg.drawing([*grid, *parts], WIDTH, top + AXIS_HEIGHT, label)
+
+
+def _step(name: str, after_ns: int, x: svg.Linear, before: float, top: float) -> Iterable[str]:
+    here, after = x.at(after_ns / 1_000_000), formats.duration_ns(after_ns)
+    bar_top, baseline = top + (STEP_HEIGHT - BAR_HEIGHT) / 2, top + STEP_HEIGHT / 2 + 4
+    tooltip = f"{name}: {after} after the fault"
+    yield svg.text(formats.shortened(name, 30), STEPS_LEFT - 12, baseline, "tick end")
+    # The pale bar is the time of the earlier steps, the solid bar the time of this step.
+    yield svg.rect(x.at(0), bar_top, before - x.at(0), BAR_HEIGHT, "step-before", tooltip)
+    yield svg.rect(before, bar_top, max(here - before, 2), BAR_HEIGHT, "step", tooltip, rx=2)
+    yield svg.text(after, max(here, before + 2) + 8, baseline, "value")
+
+
+@dataclass(frozen=True, slots=True)
+class _Subject:
+    """One side's failover with its picture."""
+
+    head: Head
+    failover: Failover
+    picture: FailoverPicture
+    fault_ns: int
+
+
+def drawings(summary: Summary) -> list[Drawing]:
+    faults = _by_fault(summary)
+    charts = []
+    for number, failovers in faults.items():
+        subjects = [
+            _Subject(head, failover, failover.picture, fault.injected_ns)
+            for head, failover in failovers
+            for fault in head.found.faults
+            if fault.number == number
+            and fault.injected_ns is not None
+            and failover.picture is not None
+        ]
+        if subjects:
+            title = f"Fault {number}: {subjects[0].failover.words}"
+            marks = [mark for subject in subjects for mark in subject.picture.nodes]
+            drawing, notes = _draw(subjects)
+            charts.append(Drawing(title, drawing, lanes.kinds(marks), " ".join(notes)))
+    if charts and len(charts) < len(faults):
+        hidden = formats.plural(len(faults) - len(charts), "further fault")
+        charts[-1] = replace(charts[-1], note=f"{charts[-1].note} {hidden} not drawn.".strip())
+    return charts
+
+
+def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
+    before_ns = max(subject.fault_ns - subject.picture.start_ns for subject in subjects)
+    after_ns = max(_last_step_ns(subject) for subject in subjects)
+    parts: list[str] = []
+    notes: list[str] = []
+    top = 0.0
+    for subject in subjects:
+        side, picture, fault_ns = subject.head.side, subject.picture, subject.fault_ns
+        panel = _Panel(subject, fault_ns - before_ns, fault_ns + after_ns, top, NODE_PITCH)
+        clients, hidden = lanes.clients(picture.operations, CLIENTS_MAX)
+        bottom = panel.bottom + CLIENTS_GAP + len(clients) * lanes.CLIENT_PITCH
+        parts.append(svg.group(list(panel.window(clients, bottom)), "side"))
+        top = bottom + AXIS_HEIGHT + PANEL_GAP
+        if hidden:
+            others = formats.plural(hidden, "further client")
+            notes.append(f"{side}: {others} without trouble not shown.")
+        if picture.left_out:
+            notes.append(f"{side}: only {picture.left_out} shown.")
+        start_ns, end_ns = picture.election_start_ns, picture.election_end_ns
+        if start_ns is not None and end_ns is not None:
+            margin_ns = max(end_ns - start_ns, 100_000) // 12
+            panel = _Panel(subject, start_ns - margin_ns, end_ns + 2 * margin_ns, top, LARGE_PITCH)
+            parts.append(svg.group(list(panel.election(start_ns)), "side"))
+            top = panel.bottom + AXIS_HEIGHT + PANEL_GAP
+    label = "Nodes and clients around the fault; the tables say the same in words"
+    return svg.drawing(parts, WIDTH, top, label), notes
+
+
+def _last_step_ns(subject: _Subject) -> int:
+    """Return how far the axis extends after the fault, including a margin."""
+    span_ns = subject.picture.end_ns - subject.fault_ns
+    inside = [after_ns for _, after_ns in _steps(subject.failover) if after_ns < span_ns]
+    return max(min(max(inside, default=0) * 5 // 4, span_ns), MIN_SPAN_NS)
+
+
+class _Panel:
+    """The nodes of one side over a time interval, with one lane per node."""
+
+    def __init__(
+        self, subject: _Subject, start_ns: int, end_ns: int, top: float, pitch: float
+    ) -> None:
+        self.subject, self.top, self.pitch = subject, top, pitch
+        side = subject.head.found
+        low, high = (
+            (at_ns - side.load_start_ns) / formats.SECOND_NS for at_ns in (start_ns, end_ns)
+        )
+        x = svg.Linear(low, max(high, low + 1e-6), LEFT, WIDTH - RIGHT)
+        self.frame = timeline_chart.Frame(side, x)
+        self.lanes_top = top + HEAD_HEIGHT
+        nodes = side.nodes[: timeline_chart.NODES_SHOWN]
+        self.rows = lanes.centres(nodes, self.lanes_top, pitch)
+        self.bottom = self.lanes_top + len(nodes) * pitch
+        self.inside = [
+            mark for mark in subject.picture.nodes
+            if mark.node in self.rows and low <= self.frame.seconds(mark.at_ns) <= x.high
+        ]  # fmt: skip
+
+    def _nodes(self, zero_ns: int, zero: str, bottom: float) -> Iterable[str]:
+        zero_s = self.frame.seconds(zero_ns)
+        yield from lanes.time_axis(self.frame, zero_s, self.lanes_top, bottom, zero)
+        yield from timeline_chart.roles(self.frame, self.lanes_top, self.pitch)
+
+    def _marks(self) -> Iterable[str]:
+        for mark in self.inside:
+            x, y = self.frame.at(mark.at_ns), self.rows[mark.node]
+            yield lanes.mark(mark, x, y, self.frame.side.load_start_ns)
+
+    def window(self, clients: Sequence[str], bottom: float) -> Iterable[str]:
+        """Yield the timeline around the fault, with clients below nodes, from back to front."""
+        frame, subject, top = self.frame, self.subject, self.lanes_top
+        yield svg.text(str(subject.head), LEFT, self.top + 16, "side-title")
+        yield from self._nodes(subject.fault_ns, "fault", bottom)
+        for step in subject.failover.steps:
+            if step.at_ns is not None and frame.x.low <= frame.seconds(step.at_ns) <= frame.x.high:
+                x = frame.at(step.at_ns)
+                tooltip = f"{step.name}: {formats.duration_ns(step.after_fault_ns)} after the fault"
+                line = svg.line(x, top, x, bottom, "step-line")
+                yield svg.group([svg.tooltip(tooltip), line])
+        end, clients_top = frame.at(subject.picture.end_ns), self.bottom + CLIENTS_GAP
+        if end < frame.x.end - 1:
+            tooltip = "operations from here on are not drawn"
+            width, height = frame.x.end - end, bottom - clients_top
+            yield svg.rect(end, clients_top, width, height, "phase", tooltip)
+        x = frame.at(subject.fault_ns)
+        yield svg.line(x, top - 4, x, bottom + 4, "fault-line")
+        yield from lanes.client_lanes(frame, clients, subject.picture.operations, clients_top)
+        yield from self._marks()
+
+    def election(self, start_ns: int) -> Iterable[str]:
+        """Yield the election alone, with its messages."""
+        frame, rows = self.frame, self.rows
+        after = formats.duration_ns(start_ns - self.subject.fault_ns)
+        title = f"the election, which began {after} after the fault"
+        yield svg.text(title, LEFT, self.top + 18, "panel-title")
+        yield from self._nodes(start_ns, "first asked", self.bottom)
+        for mark in self.inside:
+            if mark.sent_ns is not None and mark.sender in rows:
+                granted = "granted" if mark.kind.endswith("granted") else "refused"
+                origin = (frame.at(mark.sent_ns), rows[mark.sender])
+                yield svg.line(*origin, frame.at(mark.at_ns), rows[mark.node], f"message {granted}")
+        yield from self._marks()
+        yield from self._labels()
+
+    def _labels(self) -> Iterable[str]:
+        """Yield the label of each mark, unless it would overlap another mark in its lane."""
+        for mark in self.inside:
+            x = self.frame.at(mark.at_ns) + 9
+            _, label = lanes.mark_key(mark.kind)
+            width = svg.text_width(label, LABEL_SIZE)
+            others = [
+                self.frame.at(other.at_ns)
+                for other in self.inside
+                if other.node == mark.node and other is not mark
+            ]
+            free = not any(x - 4 < other < x + width + 6 for other in others)
+            if free and x + width < self.frame.x.end:
+                yield svg.text(label, x, self.rows[mark.node] - 9, "mark-text")

@@ -1,0 +1,87 @@
+"""The metadata files in a run's folder: ``run.json``, and ``plan.json`` to reproduce the run."""
+
+import json
+import platform
+import shlex
+import time
+from collections.abc import Mapping
+from dataclasses import replace
+from importlib.metadata import version
+from pathlib import Path
+
+import msgspec
+
+from replication.analysis.analyse import RunHeader
+from replication.engines import run_process
+from replication.errors import ConfigError, check_format
+from replication.plan.plan import Plan
+from replication.plan.scenario import read_scenario
+from replication.report import run_directory
+
+RUN_FILE = "run.json"
+RUN_FORMAT = 2
+
+
+def header_of(
+    plan: Plan, versions: Mapping[str, str], again: str | None, command: str
+) -> RunHeader:
+    """Return the header of a run that begins now; ``again`` is the command that reproduces it."""
+    return RunHeader(
+        name=plan.name,
+        title=plan.title,
+        question=plan.question,
+        seed=plan.seed,
+        started_unix_ns=time.time_ns(),
+        versions=versions,
+        again=again or shlex.join(["replication", command, plan.name, "--seed", str(plan.seed)]),
+        expectations=plan.expectations,
+        answer=plan.answer,
+        remark=plan.remark,
+        measures=plan.measures,
+    )
+
+
+def make_folder(plan: Plan, header: RunHeader, runs: Path) -> Path:
+    """Make the folder of a run, with both files."""
+    folder = run_directory.create(runs, plan.name, plan.seed, header.started_unix_ns)
+    write_json(folder / run_process.PLAN_FILE, plan.to_json(header.versions))
+    record = msgspec.to_builtins(replace(header, folder=str(folder)))
+    write_json(folder / RUN_FILE, {"format": RUN_FORMAT, **record})
+    return folder
+
+
+def read_header(folder: Path) -> RunHeader:
+    """Return the header of a stored run; its backends need not be installed."""
+    place = folder / RUN_FILE
+    try:
+        record = json.loads(place.read_text(encoding="utf-8"))
+        check_format(place, record.get("format", 1), RUN_FORMAT)
+        if "name" not in record:
+            record |= _asked(folder)
+        return msgspec.convert({**record, "folder": str(folder)}, RunHeader)
+    except (OSError, ValueError, msgspec.MsgspecError) as error:
+        raise ConfigError([f"{place}: {error}"]) from None
+
+
+def _asked(folder: Path) -> dict[str, object]:
+    """Return the header fields that early runs stored only in ``plan.json``."""
+    place = folder / run_process.PLAN_FILE
+    plan = json.loads(place.read_text(encoding="utf-8"))
+    parsed = read_scenario(plan["scenario"], plan["name"], str(place)).plan
+    names = ("name", "title", "question", "expectations", "answer", "measures")
+    return {"seed": plan["seed"]} | {name: getattr(parsed, name) for name in names}
+
+
+def versions_here() -> dict[str, str]:
+    """Return the software versions and the platform, on which a run's results may depend."""
+    return {
+        "replication": version("replication"),
+        "python": platform.python_version(),
+        "grpcio": version("grpcio"),
+        "platform": platform.platform(),
+    }
+
+
+def write_json(path: Path, record: Mapping[str, object]) -> None:
+    """Write ``record`` as indented JSON."""
+    path.write_text(json.dumps(record, indent=2) + "\n", encoding="utf-8")

@@ -1,0 +1,87 @@
+"""The headline names each loss correctly, whatever the scenario's template asks."""
+
+from pathlib import Path
+
+import pytest
+
+from replication import api
+from replication.analysis.findings import Finding, SideFindings, Verdict
+from replication.analysis.headline.template import answer
+from tests.support.findings_sample import leader_crash
+from tests.support.oracles import recount
+from tests.support.paths import TESTS
+
+LOST = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
+
+
+def raft(check: str = "", violations: int = 0, **counts: int) -> SideFindings:
+    """Return a side that lost no write, with an optional violated check that is not guaranteed."""
+    side = leader_crash().sides["leader"]
+    side.findings["durability"].counts = {"acknowledged": 541}
+    side.conflicts.lost_count = 0
+    if check:
+        side.findings[check] = Finding(
+            check, check, Verdict.VIOLATED, "", violations=violations, promised=False, counts=counts
+        )
+    return side
+
+
+def test_lost_updates_are_not_reported_as_lost_writes() -> None:
+    side = raft("elements", 227, lost=227)
+    side.conflicts.lost_update_count = 227
+    assert answer(LOST, {"leader": side}) == (
+        "Raft lost 227 elements. Raft had 227 lost updates (clients overwrote each other)."
+    )
+    asked = "[{system} had {lost-updates:lost update}]."
+    assert answer(asked, {"leader": side}) == "Raft had 227 lost updates."
+
+
+def test_a_replaced_sentence_keeps_its_other_metrics() -> None:
+    side = raft()
+    side.conflicts.lww_discarded_count = 48
+    side.availability["writes"].fail = 3
+    assert answer(
+        "[{system} lost {lost-writes} and refused {failed-writes}].", {"leader": side}
+    ) == (
+        "Raft lost 0 of 541 acknowledged writes and discarded 48 by last-write-wins. "
+        "Writes that failed: 3 with Raft."
+    )
+
+
+def test_a_sentence_that_counts_every_loss_is_kept() -> None:
+    side = raft("counter", 9, lost=5)
+    side.conflicts.lost_count = 5
+    assert answer(LOST, {"leader": side}).startswith("Raft lost 5 of 541 acknowledged writes.")
+
+
+@pytest.mark.parametrize(
+    ("check", "violations", "counts", "phrase"),
+    [
+        ("counter", 9, {"lost": 4}, "lost 4 increments"),
+        ("counter", 9, {"lost": 0}, "returned 9 wrong counter values"),
+        ("elements", 2, {"lost": 2}, "lost 2 elements"),
+        ("elements", 1, {"lost": 0}, "returned 1 duplicated, reordered or unexpected element"),
+        ("money", 3, {"wrong_sums": 3, "left": 1000}, "showed 3 wrong sums of all accounts"),
+        ("money", 1, {"wrong_sums": 0, "left": 990}, "ended with a wrong total of 990 in all"),
+        ("orders", 2, {}, "showed 2 partial orders"),
+        ("on-call", 2, {}, "had no doctor on call in 2 reads"),
+        ("posts", 2, {}, "showed posts in contradictory orders 2 times"),
+    ],
+)
+def test_a_violated_invariant_reaches_the_headline_even_if_not_guaranteed(
+    check: str, violations: int, counts: dict[str, int], phrase: str
+) -> None:
+    assert f"Raft {phrase}" in answer("", {"leader": raft(check, violations, **counts)})
+
+
+@pytest.mark.long
+def test_a_counter_scenario_that_asks_for_lost_writes_reports_its_lost_increments(
+    tmp_path: Path,
+) -> None:
+    scenario = api.load_scenario(TESTS / "support" / "page_views.toml")
+    findings = api.simulate(scenario, 1, tmp_path)
+    history = Path(findings.folder or "") / "leaderless" / "history.jsonl"
+    lost = recount.lost_increments(recount.read_records(history))
+    assert lost > 0
+    assert findings.answer.startswith(f"Raft lost no increments, Dynamo {lost}.")
+    assert "Dynamo 0" not in findings.answer

@@ -1,0 +1,96 @@
+"""Control runs and medians over seeds, as the command line shows them."""
+
+import json
+import re
+from copy import deepcopy
+
+import pytest
+from click.testing import CliRunner
+
+from replication.analysis.headline.template import answer
+from replication.analysis.metrics.control import differs
+from replication.analysis.metrics.lookup import over_seeds
+from replication.cli import main
+from replication.plan.metrics import find_measure
+from tests.support.findings_sample import leader_crash
+
+SHORT = ("run.duration=4s", "fault[1].at=2s", "fault[1].for=1s", "rate=60/s", "cluster.nodes=3")
+
+
+@pytest.fixture
+def simulate(tmp_path):
+    def invoke(scenario, *options, settings=SHORT):
+        overrides = [word for setting in settings for word in ("--set", setting)]
+        common = ["--out", str(tmp_path), "--workers", "1", *overrides]
+        return CliRunner().invoke(main, ["simulate", scenario, *common, *options])
+
+    return invoke
+
+
+@pytest.mark.parametrize(
+    ("name", "value", "control", "expected"),
+    [
+        ("siblings-left", 36, 36, False),
+        ("wrong-sums", 88, 97, False),
+        ("money-left", 1_052, 1_066, False),
+        ("lost-writes", 1, 0, True),
+        ("stale-reads", 60, 20, True),
+        ("fault-writes-acknowledged", 0.995, 1, False),
+        ("fault-writes-acknowledged", 0.9, 1, True),
+        ("fault-write-p50", 2.1, 2, False),
+        ("fault-write-p50", 3, 2, True),
+        ("member-change", 5e8, None, True),
+    ],
+)
+def test_noise_is_not_an_effect(name, value, control, expected):
+    assert differs(find_measure(name), value, control) is expected
+
+
+@pytest.mark.long
+def test_the_control_run_stands_next_to_the_result(simulate, tmp_path):
+    result = simulate("leader-crash", "--control", "--format", "md")
+    assert result.exit_code == 0, result.output
+    assert "The fault had no effect on this result for Dynamo." in result.stdout
+    assert "Control run, without faults: Raft had no outage." in result.stdout
+    assert re.search(r"write outage.* \| \d+ ms( \| no outage){3} \|", result.stdout)
+    stored = CliRunner().invoke(main, ["report", "--out", str(tmp_path), "--format", "md"])
+    assert stored.stdout == result.stdout
+
+
+@pytest.mark.long
+def test_a_control_run_has_the_windows_of_the_fault_and_can_be_reproduced(simulate):
+    result = simulate("leader-partition", "--control", "--side", "leader", "--format", "json")
+    faulty, control = json.loads(result.stdout)
+    assert control["again"] == f"{faulty['again']} --set run.control=true"
+    assert control["sides"]["leader"]["faults"] == []
+    faulty, control = (run["sides"]["leader"]["windows"][1]["writes"] for run in (faulty, control))
+    assert faulty["due"] == pytest.approx(control["due"], abs=1)
+    assert faulty["ok"] < control["ok"] == control["due"]
+
+
+def test_control_without_a_fault_is_reported(simulate):
+    result = simulate("steady", "--control", settings=("run.duration=2s", "rate=20/s"))
+    assert "--control has no effect" in result.stderr
+
+
+@pytest.mark.long
+def test_the_headline_over_seeds_has_the_medians_of_the_table(simulate):
+    text = simulate("leader-crash", "--seeds", "1-4", "--side", "leader", "--format", "md").stdout
+    [headline] = re.findall(r"unavailable for writes for (\d+ ms)", text)
+    assert re.search(rf"write outage.* \| {headline} \(\d+ ms to ", text)
+
+
+def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
+    runs = [deepcopy(leader_crash().sides["leader"]) for _ in range(3)]
+    for run, lost in zip(runs, (0, 7, 0), strict=True):
+        run.conflicts.lost_count = lost
+    headline = answer("[{system} lost {lost-writes:write}].", {"leader": over_seeds(runs)})
+    assert headline.startswith("Raft lost no writes.")
+    assert headline.endswith("up to 7 in 1 of 3 seeds.")
+
+
+@pytest.mark.long
+def test_a_scenario_with_a_swarm_table_has_medians_on_request(simulate):
+    result = simulate("transfers", "--seeds", "1-2", "--medians", "--format", "json")
+    assert [run["seed"] for run in json.loads(result.stdout)] == [1, 2]
+    assert "--medians needs --seeds" in simulate("transfers", "--medians").stderr

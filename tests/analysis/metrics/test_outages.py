@@ -1,0 +1,141 @@
+"""An outage means that requests were not served, whatever the request rate."""
+
+from random import Random
+
+import pytest
+
+from replication import api
+from replication.analysis.analyse import analyse
+from replication.analysis.headline.template import answer
+from replication.analysis.metrics.lookup import measure
+from tests.support.histories import FAIL, MS, UNKNOWN, Script
+
+RATES = {"leader-crash": 150, "leader-pause": 150, "wan-leader-crash": 100}
+OUTAGE = "[{system} was unavailable for writes for {write-outage}]."
+
+
+def poisson(rate, seed=1, until_ms=4_000):
+    """Yield arrival times in milliseconds."""
+    rng, now = Random(seed), 0.0
+    while (now := now + rng.expovariate(rate / 1_000)) < until_ms:
+        yield now
+
+
+def writes(script):
+    return analyse(script.history).availability["writes"]
+
+
+@pytest.mark.parametrize("rate", [2, 15, 150, 600])
+@pytest.mark.parametrize("latency_ms", [1, 300])
+def test_neither_idle_time_nor_normal_latency_is_an_outage(rate, latency_ms):
+    script = Script(load_ms=4_000)
+    for number, due in enumerate(poisson(rate)):
+        script.write("c1", f"k{number % 20}", due, due + latency_ms)
+    assert writes(script).longest_outage_ns == 0
+
+
+@pytest.mark.parametrize("rate", [40, 150, 600])
+def test_an_outage_lasts_from_the_fault_until_a_request_is_served(rate):
+    script = Script(load_ms=4_000)
+    script.fault("pause", ["n1"], 2_000, 2_500)
+    for number, due in enumerate(poisson(rate)):
+        script.write("c1", f"k{number % 20}", due, 2_501 if 1_999 < due < 2_500 else due + 1)
+    found = writes(script)
+    assert found.longest_outage_ns == 501 * MS
+    assert found.outage_resolution_ns == pytest.approx(max(50, 4_000 / rate) * MS, rel=0.2)
+
+
+@pytest.mark.parametrize("seed", range(3))
+@pytest.mark.parametrize("failing", [0.2, 0.5, 0.7])
+def test_a_run_of_failures_in_a_partially_available_cluster_is_no_outage(seed, failing):
+    script, rng = Script(register=False, load_ms=4_000), Random(f"failures {seed}")
+    script.fault("kill", ["n1"], 1_000, 3_000)
+    for number, due in enumerate(poisson(60, seed)):
+        failed = 1_000 < due < 3_000 and rng.random() < failing
+        script.write("c1", f"k{number % 20}", due, due + 1, **({"outcome": FAIL} if failed else {}))
+    assert writes(script).longest_outage_ns == 0
+
+
+def test_a_rejected_compare_and_set_was_served():
+    script = Script(load_ms=1_000)
+    for due in range(0, 1_000, 5):
+        script.write("c1", "k", due, due + 1, outcome=FAIL, error="Conflict")
+    found = writes(script)
+    assert (found.longest_outage_ns, found.unserved) == (0, 0)
+
+
+def test_a_read_modify_write_is_due_when_its_read_is_due():
+    script = Script(load_ms=1_000, read_modify_write=True)
+    script.fault("pause", ["n1"], 300, 600)
+    for due in range(0, 1_000, 10):
+        read_ms = 601 if 300 <= due < 600 else due + 1
+        script.read(f"c{due}", "k", due, read_ms)
+        script.write(f"c{due}", "k", read_ms + 0.001, read_ms + 1)
+    side = analyse(script.history)
+    assert measure(side, "write-outage") == pytest.approx(302 * MS, abs=MS)
+    assert measure(side, "write-max") == pytest.approx(302, abs=1)
+
+
+def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
+    script = Script(register=False, load_ms=1_000, closed_loop=True)
+    for due in (*range(0, 300, 2), *range(700, 1_000, 2)):
+        script.write("c1", "k", due, due + 1)
+    script.write("c1", "k", 300, 699, outcome=UNKNOWN)
+    assert writes(script).longest_outage_ns == 401 * MS
+
+
+def test_a_side_without_an_outage_has_its_failures_counted_instead():
+    script = Script(register=False, load_ms=1_000)
+    for due in range(0, 1_000, 10):
+        script.write("c1", f"k{due}", due, due + 1, **({} if due % 500 else {"outcome": UNKNOWN}))
+    sides = {"leaderless": analyse(script.history)}
+    expected = "Dynamo had no outage; 2 of its 100 writes failed or timed out."
+    assert answer(OUTAGE, sides) == expected
+    assert answer("No write was served [for {write-outage} with {system}].", sides) == expected
+
+
+def assert_outage_matches_the_timeline(side):
+    [failover] = side.failovers
+    first_write_ns = measure(side, "first-write")
+    found = side.availability["writes"]
+    assert failover.write_outage_ns == found.longest_outage_ns
+    assert abs(found.longest_outage_ns - first_write_ns) <= found.outage_resolution_ns
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("factor", [0.25, 1, 4])
+@pytest.mark.parametrize("name", RATES)
+def test_the_outage_agrees_with_the_failover_timeline(name, factor):
+    """Odd seeds read before they write, and even seeds do not. Dynamo runs one of each."""
+    wanted = [
+        api.Virtual(
+            api.load_scenario(
+                name,
+                [
+                    f"rate={RATES[name] * factor:g}/s",
+                    f"read_before_write={'true' if seed % 2 else 'false'}",
+                ],
+            ),
+            seed,
+            ["leader", "leaderless"] if seed <= 2 else ["leader"],
+            load_only=True,
+        )
+        for seed in range(1, 6)
+    ]
+    for run in api.simulate_each(wanted, runs=None, workers=1):
+        assert_outage_matches_the_timeline(run.sides["leader"])
+        if dynamo := run.sides.get("leaderless"):
+            assert measure(dynamo, "write-outage") == 0, run.seed
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_the_outage_agrees_with_the_failover_timeline_on_real_processes(tmp_path):
+    short = ["run.duration=5s", "fault[1].at=2s", "fault[1].for=2s", "cluster.nodes=3"]
+    run = api.run(api.load_scenario("leader-crash", short), ["leader"], runs=tmp_path)
+    side = run.sides["leader"]
+    [failover] = side.failovers
+    # A busy machine may stall again later, so the longest outage of the run is not compared.
+    difference_ns = failover.write_outage_ns - measure(side, "first-write")
+    resolution_ns = side.availability["writes"].outage_resolution_ns
+    assert abs(difference_ns) <= resolution_ns or side.machine.too_busy

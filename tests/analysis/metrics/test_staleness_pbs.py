@@ -1,0 +1,208 @@
+"""PBS against its paper: the closed form, and the distributions that the authors fitted.
+
+The bands are those of 60 runs of 50,000 trials. The published table gives the tail of YMMR's writes
+as alpha 3.35; the authors' simulator uses 3.5, and only that reproduces their figures.
+"""
+
+import numpy as np
+import pytest
+
+from replication.analysis.metrics.staleness import (
+    Draws,
+    Legs,
+    Own,
+    Sampler,
+    Visibility,
+    miss_probability,
+    observed,
+    visibility,
+    within_versions,
+)
+
+TRIALS = 50_000
+
+
+def exponential(rate: float) -> Sampler:
+    """Return a sampler of waits without memory."""
+    return lambda rng, trials, replicas: rng.exponential(1.0 / rate, (trials, replicas))
+
+
+def pareto(scale: float, alpha: float) -> Sampler:
+    """Return a sampler of a heavy tail that begins at ``scale``."""
+    return lambda rng, trials, replicas: scale * (1.0 + rng.pareto(alpha, (trials, replicas)))
+
+
+def mixture(share: float, one: Sampler, other: Sampler) -> Sampler:
+    """Return a sampler that takes ``one`` with probability ``share``, else ``other``."""
+
+    def draw(rng: np.random.Generator, trials: int, replicas: int) -> Draws:
+        chosen = rng.random((trials, replicas)) < share
+        return np.where(chosen, one(rng, trials, replicas), other(rng, trials, replicas))
+
+    return draw
+
+
+class Drawn(Visibility):
+    """Answers by probability."""
+
+    def fresh_at(self, t: float) -> float:
+        return float(np.searchsorted(self.thresholds, t, side="right") / len(self.thresholds))
+
+    def fresh_until(self, share: float) -> float:
+        return quantile(self.thresholds, share)
+
+    def write_latency(self, share: float) -> float:
+        return quantile(self.write_latencies, share)
+
+    def read_latency(self, share: float) -> float:
+        return quantile(self.read_latencies, share)
+
+
+def quantile(ascending: Draws, share: float) -> float:
+    return float(np.quantile(ascending, share, method="inverted_cdf"))
+
+
+FAST = mixture(0.9122, pareto(0.235, 10), exponential(1.66))
+DISK_WRITE = mixture(0.38, pareto(1.05, 1.51), exponential(0.183))
+YMMR_WRITE = mixture(0.939, pareto(3, 3.5), exponential(0.0028))
+YMMR = mixture(0.982, pareto(1.5, 3.8), exponential(0.0217))
+SSD_LEGS = Legs(FAST, FAST, FAST, FAST)
+DISK_LEGS = Legs(DISK_WRITE, FAST, FAST, FAST)
+YMMR_LEGS = Legs(YMMR_WRITE, YMMR, YMMR, YMMR)
+
+
+def drawn(
+    legs: Legs,
+    r: int,
+    w: int,
+    n: int = 3,
+    seed: int = 1,
+    own: Own = Own.NONE,
+    trials: int = TRIALS,
+) -> Drawn:
+    rng = np.random.default_rng(seed)
+    found = visibility(legs, n, r, w, trials=trials, rng=rng, own=own)
+    return Drawn(found.thresholds, found.read_latencies, found.write_latencies)
+
+
+@pytest.mark.parametrize(
+    ("n", "r", "w", "expected"),
+    [
+        (3, 1, 1, {1: 0.3333, 2: 0.5556, 3: 0.7037, 5: 0.8683, 10: 0.9827}),
+        (3, 1, 2, {1: 0.6667, 2: 0.8889, 3: 0.9630, 5: 0.9959, 10: 1.0000}),
+        (3, 2, 1, {1: 0.6667, 2: 0.8889, 3: 0.9630, 5: 0.9959, 10: 1.0000}),
+        (5, 1, 1, {1: 0.2, 2: 0.36, 3: 0.488, 5: 0.6723, 10: 0.8926}),
+        (5, 2, 1, {1: 0.4, 2: 0.64, 3: 0.784, 5: 0.9222, 10: 0.9940}),
+        (5, 2, 2, {1: 0.7, 2: 0.91, 3: 0.973, 5: 0.9976, 10: 1.0000}),
+    ],
+)
+def test_k_staleness_is_the_table_of_the_paper(
+    n: int, r: int, w: int, expected: dict[int, float]
+) -> None:
+    assert {k: round(within_versions(n, r, w, k), 4) for k in expected} == expected
+
+
+def test_overlapping_quorums_never_miss() -> None:
+    for n in range(1, 7):
+        for r in range(1, n + 1):
+            for w in range(1, n + 1):
+                assert (miss_probability(n, r, w) == 0) == (r + w > n)
+                if r + w > n:
+                    found = drawn(DISK_LEGS, r, w, n, trials=2_000)
+                    assert found.fresh_at(0) == 1.0  # exactly
+                    assert found.thresholds[-1] == 0.0
+
+
+def test_ssd_is_nearly_always_fresh() -> None:
+    found = drawn(SSD_LEGS, 1, 1)
+    assert found.fresh_at(0) == pytest.approx(0.974, abs=0.002)
+    assert 1.7 <= found.fresh_until(0.999) <= 2.3
+    assert drawn(SSD_LEGS, 2, 1).fresh_at(0) > 0.999
+
+
+def test_disks_take_their_time() -> None:
+    found = drawn(DISK_LEGS, 1, 1)
+    assert found.fresh_at(0) == pytest.approx(0.437, abs=0.008)
+    assert found.fresh_at(10) == pytest.approx(0.926, abs=0.008)
+    assert 43 <= found.fresh_until(0.999) <= 63
+    assert 13 <= drawn(DISK_LEGS, 2, 1).fresh_until(0.999) <= 15.2
+    assert 40 <= drawn(DISK_LEGS, 1, 2).fresh_until(0.999) <= 56
+
+
+def test_the_heavy_tail_of_ymmr() -> None:
+    found = drawn(YMMR_LEGS, 1, 1)
+    assert found.fresh_at(0) == pytest.approx(0.893, abs=0.004)
+    assert 1_330 <= found.fresh_until(0.999) <= 1_550
+    assert 150 <= drawn(YMMR_LEGS, 2, 1).fresh_until(0.999) <= 275
+
+
+@pytest.mark.parametrize(
+    ("legs", "read", "write"),
+    [(SSD_LEGS, 0.65, 0.65), (DISK_LEGS, 0.66, 10.97), (YMMR_LEGS, 5.56, 10.83)],
+)
+def test_latencies_of_single_replica_quorums(legs: Legs, read: float, write: float) -> None:
+    # At the p99.9 of a heavy tail 50,000 trials spread by 6 %; the mean of twelve runs does not.
+    found = [drawn(legs, 1, 1, seed=seed) for seed in range(1, 13)]
+    reads = [each.read_latency(0.999) for each in found]
+    writes = [each.write_latency(0.999) for each in found]
+    assert sum(reads) / len(reads) == pytest.approx(read, rel=0.03)
+    assert sum(writes) / len(writes) == pytest.approx(write, rel=0.03)
+
+
+@pytest.mark.parametrize(
+    ("legs", "w", "expected"),
+    [(DISK_LEGS, 2, 21.05), (DISK_LEGS, 3, 112.6), (YMMR_LEGS, 2, 437), (YMMR_LEGS, 3, 1_868)],
+)
+def test_latencies_of_larger_write_quorums(legs: Legs, w: int, expected: float) -> None:
+    found = [drawn(legs, 1, w, seed=seed).write_latency(0.999) for seed in range(1, 5)]
+    assert sum(found) / len(found) == pytest.approx(expected, rel=0.05)
+
+
+def test_more_replicas_are_more_often_behind() -> None:
+    assert drawn(DISK_LEGS, 1, 1, n=2).fresh_at(0) == pytest.approx(0.575, abs=0.008)
+    assert drawn(DISK_LEGS, 1, 1, n=10).fresh_at(0) == pytest.approx(0.210, abs=0.008)
+
+
+def test_exponential_delays() -> None:
+    one = exponential(1.0)
+    quick = drawn(Legs(exponential(4.0), one, one, one), 1, 1)
+    assert quick.fresh_at(0) == pytest.approx(0.943, abs=0.01)
+    assert quick.fresh_until(0.999) == pytest.approx(1.02, rel=0.1)
+    slow = drawn(Legs(exponential(0.1), one, one, one), 1, 1)
+    assert slow.fresh_at(0) == pytest.approx(0.420, abs=0.01)
+    assert slow.fresh_until(0.999) == pytest.approx(63.4, rel=0.1)
+
+
+def test_a_coordinator_that_reads_what_it_wrote_itself_is_always_fresh() -> None:
+    assert drawn(DISK_LEGS, 1, 1, own=Own.SAME).fresh_at(0) == 1.0
+    apart = drawn(DISK_LEGS, 1, 1, own=Own.APART)  # fresh once the one copy has arrived
+    draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
+    for t in (0.5, 5, 20):
+        assert apart.fresh_at(t) == pytest.approx(float((draws <= t).mean()), abs=0.01)
+
+
+def test_copies_are_ahead_by_what_the_coordinators_own_one_takes_to_be_durable() -> None:
+    def always(delay: float) -> Sampler:
+        return lambda rng, trials, replicas: np.full((trials, replicas), delay)
+
+    slow = Legs(DISK_WRITE, always(1000), FAST, FAST, own=always(5))
+    apart = drawn(slow, 1, 1, own=Own.APART)
+    draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
+    for t in (0, 5, 20):
+        assert apart.fresh_at(t) == pytest.approx(float((draws <= t + 5).mean()), abs=0.01)
+    assert apart.write_latency(0.5) == 5
+    quick = Legs(always(1), always(1), FAST, FAST, own=always(5))
+    assert drawn(quick, 1, 1, own=Own.APART).write_latency(0.5) == 2, "another is first"
+
+
+def test_drawing_from_measurements_gives_what_the_distribution_gives() -> None:
+    rng = np.random.default_rng(5)
+    measured = [observed(leg(rng, 40_000, 1).ravel()) for leg in (DISK_WRITE, FAST, FAST, FAST)]
+    found, exact = drawn(Legs(*measured), 1, 1), drawn(DISK_LEGS, 1, 1)
+    for t in (0, 1, 5, 10, 20):
+        assert found.fresh_at(t) == pytest.approx(exact.fresh_at(t), abs=0.01)
+
+
+def test_the_same_seed_draws_the_same() -> None:
+    one, other = (drawn(SSD_LEGS, 1, 1, seed=9).thresholds for _ in range(2))
+    assert (one == other).all()

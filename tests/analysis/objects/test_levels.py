@@ -1,0 +1,109 @@
+"""Histories that are not linearizable: which weaker level they keep, against every order."""
+
+from collections import Counter
+from pathlib import Path
+from random import Random
+
+import pytest
+from click.testing import CliRunner
+
+from replication.analysis.findings import Verdict
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.objects.calls import Call, Calls
+from replication.analysis.objects.checker import judge_calls
+from replication.analysis.objects.levels import CAUSAL, EQUAL, SEQUENTIAL, SESSIONS, levels_of
+from replication.cli import main
+from replication.history import Outcome
+from tests.support.oracles.consistency_levels import (
+    in_session,
+    in_time,
+    missing,
+    random_calls,
+    some_order,
+)
+
+VALID, VIOLATED, UNKNOWN = Verdict.VALID, Verdict.VIOLATED, Verdict.UNKNOWN
+
+
+def agree(model: str, amount: int, seed: int) -> Counter[tuple[Verdict, ...]]:
+    """Compare ``amount`` histories with their definitions; return how often each ladder was met."""
+    rng, met = Random(seed), Counter[tuple[Verdict, ...]]()
+    for _ in range(amount):
+        calls = random_calls(rng, model)
+        if not any(each.reads for each in calls):
+            continue
+        linearizable, sequential = (
+            some_order(calls, model, each) for each in (in_time, in_session)
+        )
+        missed = {*missing(calls, model)}
+        assert (judge_calls(Calls(calls), model, None).verdict is VALID) is linearizable, calls
+        found = levels_of(calls, model, dict.fromkeys(each.key for each in calls)).verdicts
+        assert found[SEQUENTIAL] is not (VIOLATED if sequential else VALID), calls
+        assert (found[CAUSAL] is VALID) is not missed, calls
+        assert found[SESSIONS] is UNKNOWN or (found[SESSIONS] is VIOLATED) is ("session" in missed)
+        ladder = (found[SESSIONS], found[CAUSAL], found[SEQUENTIAL])
+        if VIOLATED in ladder:
+            assert {*ladder[ladder.index(VIOLATED) :]} == {VIOLATED}, calls
+        assert not linearizable or VIOLATED not in found.values(), calls
+        met[ladder] += 1
+    return met
+
+
+@pytest.mark.parametrize("model", ["register", "set", "append"])
+def test_no_level_holds_where_a_weaker_one_fails(model: str) -> None:
+    met = agree(model, 300, 1)
+    assert met[VALID, VALID, VALID] > 50, met
+    assert met[VIOLATED, VIOLATED, VIOLATED] > 20, met
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("model", ["register", "set", "append"])
+def test_no_level_holds_where_a_weaker_one_fails_in_many(model: str) -> None:
+    met = agree(model, 7_000, 2)
+    assert met[VALID, VALID, VIOLATED] > 5, met
+    assert met[VALID, VIOLATED, VIOLATED] + met[UNKNOWN, VIOLATED, VIOLATED] > 5, met
+
+
+HEADER = "client,op,key,value,start,end\n"
+STALE = (
+    HEADER + "a,write,x,1,1,2\na,write,x,2,3,4\nb,read,x,1,5,6\nb,read,x,2,7,8\nc,read,x,2,7,8\n"
+)
+APART = STALE.replace("c,read,x,2", "c,read,x,1")
+
+
+@pytest.mark.parametrize(
+    ("text", "level", "code", "first"),
+    [
+        (STALE, None, 1, "✘ FAIL  Linearizable as register: process b read 1 from"),
+        (STALE, SEQUENTIAL, 0, "✔ PASS  Sequential as register: every read fits it"),
+        (STALE, EQUAL, 0, "✔ PASS  Equal in the end as register"),
+        (APART, EQUAL, 1, "✘ FAIL  Equal in the end as register: After all writes had ended"),
+        (APART, SEQUENTIAL, 0, "✔ PASS  Sequential as register"),
+        (STALE, "serializable", 2, "--level serializable is not for single operations, expected"),
+    ],
+)
+def test_what_was_promised_decides(
+    text: str, level: str | None, code: int, first: str, tmp_path: Path
+) -> None:
+    path = tmp_path / "operations.csv"
+    path.write_text(text)
+    options = [] if level is None else ["--level", level]
+    done = CliRunner().invoke(main, ["check", str(path), *options])
+    assert (done.exit_code, done.output[: len(first)]) == (code, first)
+    if code < 2:
+        assert "✔ session guarantees ✔ causal ✔ sequential ✘ linearizable" in done.output
+
+
+def test_what_reads_do_not_tell_is_unknown() -> None:
+    calls = [
+        Call("a", "write", 1, UNREAD, None, 0, 1, Outcome.OK, 1),
+        Call("a", "write", 2, UNREAD, None, 2, 3, Outcome.OK, 2),
+        Call("a", "write", 1, UNREAD, None, 4, 5, Outcome.OK, 3),
+        Call("b", "read", None, 2, None, 6, 7, Outcome.OK, 4),
+    ]
+    finding = judge_calls(Calls(calls), None, None)
+    assert finding.verdict is VIOLATED
+    assert "weaker levels can't be told: some values were written more than once" in (
+        finding.coverage.notes
+    )
+    assert judge_calls(Calls(calls), None, None, level=CAUSAL).verdict is UNKNOWN

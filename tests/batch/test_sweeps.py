@@ -1,0 +1,86 @@
+"""Sweeps from Python: which rows come back, what they hold, and what is written."""
+
+from collections.abc import Sequence
+from pathlib import Path
+
+import pytest
+
+from replication import ConfigError, ReplicationError, api, load_scenario, simulate, sweep
+from replication.analysis.metrics.lookup import measure
+from replication.plan.metrics import MEASURES
+
+SHORT = ("run.duration=1s", "run.warmup=0s", "expect=[]")
+CRASH = (*SHORT, "fault[1].at=300ms", "fault[1].for=300ms")
+
+
+@pytest.fixture(autouse=True)
+def folder(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
+    monkeypatch.chdir(tmp_path)
+    return tmp_path
+
+
+def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(folder: Path) -> None:
+    rows = sweep(load_scenario("leader-crash", CRASH), {"w": [1, 3]}, seeds=range(2), workers=1)
+    places = [(row["w"], row["seed"], row["side"]) for row in rows]
+    sides = ("leader", "leaderless")
+    assert places == [(w, seed, side) for w in (1, 3) for seed in range(2) for side in sides]
+    assert {*rows[0]} == {"w", "seed", "side", "system", "verdict"} | {m.name for m in MEASURES}
+    assert [*folder.iterdir()] == []
+
+    alone = simulate(load_scenario("leader-crash", [*CRASH, "w=1"]), seed=1).sides["leaderless"]
+    assert rows[3]["write-p50"] == alone.writes.p50_ms
+    resolution = "write-outage-resolution"
+    assert rows[3][resolution] == (measure(alone, resolution) or 0) / 1e6 > 0
+    # W is nothing to a leader: it has the same row beside each.
+    assert {**rows[0], "w": 3} == rows[4]
+
+
+def test_what_is_planned_alike_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    asked: list[tuple[str, ...]] = []
+    simulate_each = api.simulate_each
+
+    def counted(wanted: Sequence[api.Virtual], *rest: object) -> object:
+        asked.extend(tuple(each.families) for each in wanted)
+        return simulate_each(wanted, *rest)  # type: ignore[arg-type]
+
+    monkeypatch.setattr(api, "simulate_each", counted)
+    rows = sweep(load_scenario("steady", SHORT), {"w": [1, 2, 3]}, workers=1)
+    assert len(rows) == 6
+    assert asked == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
+
+
+def test_systems_and_variants_are_values_too() -> None:
+    leaders = {"leader": ["raft", "primary_backup"], "rate": "50/s"}
+    rows = sweep(load_scenario("steady", SHORT), leaders, families=["leader"], workers=1)
+    assert [(row["leader"], row["rate"]) for row in rows] == [
+        ("raft", "50/s"),
+        ("primary_backup", "50/s"),
+    ]
+    assert rows[0]["system"] != rows[1]["system"]
+    quick = ["run.duration=1s", "run.warmup=0s", "workload.arrival.rate=20/s", "expect=[]"]
+    scenario = load_scenario("concurrent-writers", quick)
+    rows = sweep(scenario, families=["leader"], workers=1)
+    assert [row["variant"] for row in rows] == [*scenario.variants]
+
+
+def test_reports_are_written_where_they_are_wanted(folder: Path) -> None:
+    rows = sweep(load_scenario("steady", SHORT), seeds=[5], runs=folder / "kept", workers=1)
+    assert [row["seed"] for row in rows] == [5, 5]
+    [found] = (folder / "kept").glob("*-steady-5")
+    assert (found / "report.html").is_file()
+
+
+def test_a_run_that_breaks_ends_the_sweep_with_its_command(folder: Path) -> None:
+    broken = ["leaderless=tests.support.faulty.planted_dynamo:loses_contexts"]
+    scenario = load_scenario("steady", [*SHORT, f"cluster.{broken[0]}"])
+    command = "replication simulate steady --seed 1 --side leaderless --leaderless tests"
+    with pytest.raises(ReplicationError, match=f"the run broke: .*; again: {command}"):
+        sweep(scenario, seeds=[1], families=["leaderless"], workers=1)
+
+
+def test_sides_are_named_in_plain_text() -> None:
+    scenario = load_scenario("steady", SHORT)
+    [found] = api.simulate_each([api.Virtual(scenario, families=("leaderless",))], None, 1)
+    assert [*found.sides] == ["leaderless"]
+    with pytest.raises(ConfigError, match='"follower" is no side, expected leader or leaderless'):
+        simulate(scenario, families=["follower"])

@@ -1,0 +1,145 @@
+"""Where jobs run changes nothing: one process, several, or a Dask cluster that loses a worker."""
+
+import os
+import signal
+import subprocess
+import sys
+from collections.abc import Iterator
+from itertools import product
+from pathlib import Path
+
+import pytest
+
+from replication.batch import workers
+from replication.batch.workers import in_order, open_workers
+from replication.errors import ConfigError
+from replication.fuzz.seeds import SeedResult, swarm
+from replication.protocol import Family
+
+RAW = {
+    "title": "A swarm",
+    "question": "Does anything break?",
+    "cluster": {"leaderless": "tests.support.faulty.planted_dynamo:loses_contexts"},
+    "workload": {"mix": {"get": 0.4, "put": 0.6}},
+    "swarm": {"duration": ["300ms", "600ms"], "rate": ["60/s", "150/s"]},
+}
+TASKS = [*product(range(1, 21), Family)]
+BACKENDS = [RAW["cluster"]["leaderless"]]  # type: ignore[index]
+
+
+@pytest.fixture(scope="module")
+def alone() -> list[SeedResult]:
+    """Return what one process finds."""
+    found = list(swarm(RAW, "workers", TASKS))
+    assert any(each.failure for each in found)
+    assert not all(each.failure for each in found)
+    return found
+
+
+class Cluster:
+    """A Dask cluster of two worker processes."""
+
+    def __init__(self, folder: Path) -> None:
+        self._folder = str(folder)
+        self._file = str(folder / "scheduler.json")
+        self._log = (folder / "log").open("w")
+        self._scheduler = self._start("scheduler", "--host", "127.0.0.1", "--port", "0")
+        self.workers = [self._start("worker", "--no-nanny", "--nthreads", "1") for _ in "12"]
+
+    def _start(self, *words: str) -> "subprocess.Popen[bytes]":
+        command = [sys.executable, "-m", "dask", *words, "--no-dashboard"]
+        return subprocess.Popen(
+            [*command, "--scheduler-file", self._file],
+            env={
+                **os.environ,
+                "PYTHONPATH": os.getcwd(),
+                "DASK_TEMPORARY_DIRECTORY": self._folder,
+            },
+            stdout=self._log,
+            stderr=self._log,
+        )
+
+    def address(self) -> str:
+        """Return where it is, once both workers have come."""
+        from distributed import Client
+
+        with Client(scheduler_file=self._file, set_as_default=False) as client:
+            client.wait_for_workers(2)
+            return str(client.scheduler.address)
+
+    def stop(self) -> None:
+        for each in (*self.workers, self._scheduler):
+            each.kill()
+            each.wait()
+        self._log.close()
+
+
+@pytest.fixture(scope="module")
+def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
+    pytest.importorskip("distributed")
+    started = Cluster(tmp_path_factory.mktemp("dask"))
+    yield started
+    started.stop()
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_a_cluster_finds_what_one_process_finds_though_it_loses_a_worker(
+    cluster: Cluster, alone: list[SeedResult], monkeypatch: pytest.MonkeyPatch
+) -> None:
+    address = cluster.address()
+    with open_workers(address, len(TASKS), BACKENDS) as found:
+        assert list(swarm(RAW, "workers", TASKS, found)) == alone
+        results = swarm(RAW, "workers", TASKS, found)
+        first = next(results)
+        cluster.workers[0].send_signal(signal.SIGKILL)  # more were handed in, to both
+        assert [first, *results] == alone
+    monkeypatch.setattr(workers, "_digest", lambda name: "of another version")
+    with (
+        pytest.raises(ConfigError, match="has another replication than this machine"),
+        open_workers(address, 1),
+    ):
+        pass
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_processes_find_what_one_process_finds(alone: list[SeedResult]) -> None:
+    with open_workers(2, len(TASKS)) as found:
+        assert list(swarm(RAW, "workers", TASKS, found)) == alone
+
+
+def test_jobs_are_taken_a_few_ahead_and_results_come_in_order() -> None:
+    taken: list[int] = []
+
+    def jobs() -> Iterator[int]:
+        for number in range(100):
+            taken.append(number)
+            yield number
+
+    with open_workers(1, 100) as here:
+        for job, result in in_order(here, str, jobs()):
+            assert result.result() == str(job)
+            assert len(taken) == job + workers.AHEAD_MIN
+            if job == 20:
+                break
+
+
+def test_code_is_told_from_other_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.syspath_prepend(tmp_path)
+    (tmp_path / "alone.py").write_text("import beside\n")
+    (tmp_path / "beside.py").write_text("import os\n")
+    seen = set()
+    for text in ("x = 1\n", "x = 2\n", "x = 2\n"):
+        (tmp_path / "beside.py").write_text(text)
+        workers._digest.cache_clear()
+        seen.add(workers._digest("alone"))
+    assert len(seen) == 2
+
+
+def test_no_cluster_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+    pytest.importorskip("distributed")
+    monkeypatch.setattr(workers, "CONNECT_S", 1)
+    nowhere = open_workers("tcp://127.0.0.1:1", 1)
+    with pytest.raises(ConfigError, match="no Dask scheduler answers"), nowhere:
+        pass

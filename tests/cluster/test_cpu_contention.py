@@ -1,0 +1,57 @@
+"""How long nodes and load driver waited for a core, and what others used."""
+
+import asyncio
+import os
+import subprocess
+import sys
+
+from replication.cluster.cpu_contention import Waiting, Waits, cpu_s, descendants
+
+BURN = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
+
+
+def test_a_node_counts_while_it_runs() -> None:
+    """n1 waits for a fifth of 300 ms, n2 is paused after 100 ms, n3 is killed and started anew."""
+    seen: dict[int, int | None] = {}
+    waits = Waits(seen.get)
+    assert waits.share is None
+    for now_ms, found in (
+        (0, {1: 1_000, 2: 50, 3: 700}),
+        (100, {1: 1_020, 2: 70, 3: 720}),
+        (200, {1: 1_040, 2: None, 3: None}),
+        (300, {1: 1_060, 2: None, 4: 5}),
+        (400, {2: 70, 4: 25}),
+    ):
+        seen.clear()
+        seen.update(found)
+        waits.look(now_ms, found)
+    assert waits.share == (60 + 20 + 20 + 20) / (300 + 100 + 100 + 100)
+
+
+def test_what_a_run_has_used_is_its_own_also_when_the_process_is_gone() -> None:
+    def ours_s() -> float:
+        return sum(map(cpu_s, descendants(os.getpid())))
+
+    before_s = ours_s()
+    with subprocess.Popen(
+        [sys.executable, "-c", BURN], stdin=subprocess.PIPE, stdout=subprocess.PIPE
+    ) as busy:
+        assert busy.stdout is not None, "it is a pipe"
+        busy.stdout.readline()
+        assert ours_s() - before_s >= 0.09
+    assert ours_s() - before_s >= 0.09
+
+
+def test_a_load_that_ends_while_it_is_watched_is_reported_all_the_same() -> None:
+    async def watch() -> Waiting:
+        waiting = Waiting(tuple)
+        task = asyncio.create_task(waiting.watch_load(2**63))
+        await asyncio.sleep(0.05)
+        task.cancel()
+        await asyncio.gather(task, return_exceptions=True)
+        return waiting
+
+    report = asyncio.run(watch()).report()
+    assert report.nodes_waited_share is None
+    assert report.others_share is not None
+    assert 0 <= report.others_share <= 1

@@ -1,0 +1,150 @@
+"""What real databases take and refuse, and whom they ask: one or two nodes, without a run."""
+
+import asyncio
+from pathlib import Path
+
+import pytest
+
+from leaderless.cassandra import TABLE, Cassandra
+from replication.engines.engine import Engine, Host
+from replication.errors import InvalidRequest
+from replication.protocol import VALUE_BYTES_MAX
+from replication.v1 import storage_pb2
+from tests.support.harness.databases import served
+
+pytestmark = [pytest.mark.engines, pytest.mark.processes, pytest.mark.long]
+
+ANY = storage_pb2.CONSISTENCY_UNSPECIFIED
+GREAT = "x" * VALUE_BYTES_MAX
+
+
+@pytest.mark.parametrize("name", ["etcd", "galera", "redis"])
+def test_the_largest_value_and_any_text_are_held_and_compared(name: str, tmp_path: Path) -> None:
+    async def run() -> None:
+        async with served(name, tmp_path) as engine:
+            host = engine.hosts["n1"]
+            for text in (GREAT, "grün, 漢字 and 🙂", ""):
+                await engine.write(host, "k", text, ANY)
+                found = await engine.read(host, "k", ANY)
+                assert found is not None
+                assert found.text == text
+            assert not await engine.swap(host, "k", None, "new")
+            assert await engine.swap(host, "k", "", "new")
+            assert await engine.swap(host, "other", None, "new")
+            assert not await engine.swap(host, "other", "old", "newer")
+            assert await engine.swap(host, "other", "new", "newer")
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize("name", ["etcd", "galera", "redis"])
+def test_a_node_shows_all_that_it_holds_below_a_prefix(name: str, tmp_path: Path) -> None:
+    """However much that is, and whatever the prefix is made of."""
+
+    async def run() -> None:
+        async with served(name, tmp_path) as engine:
+            host = engine.hosts["n1"]
+            for prefix in ("shop[eu]*?\\/", "shope/"):
+                for key in range(6):
+                    await engine.write(host, f"{prefix}{key}", GREAT, ANY)
+            found = await engine.contents(host, "shop[eu]*?\\/")
+            assert sorted(found) == [f"shop[eu]*?\\/{key}" for key in range(6)]
+            assert {each.text for each in found.values()} == {GREAT}
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("name", "settings"),
+    [
+        ("etcd", {}),
+        ("galera", {}),
+        ("redis", {}),
+        ("zookeeper", {"nodes": 2}),
+        ("cassandra", {"nodes": 2, "n": 2, "r": 1, "w": 1}),
+    ],
+)
+def test_all_below_a_prefix_is_forgotten_and_nothing_else(
+    name: str, settings: dict[str, int], tmp_path: Path
+) -> None:
+    async def run() -> None:
+        async with served(name, tmp_path, **settings) as engine:
+            for key in ("it's[eu]/1", "it's[eu]/2", "it'se/1"):
+                await engine.write(engine.hosts["n1"], key, "text", ANY)
+            for host in engine.hosts.values():
+                await engine.forget(host, "it's[eu]/")
+            for host in engine.hosts.values():
+                assert set(await engine.contents(host, "it's")) == {"it'se/1"}
+
+    asyncio.run(run())
+
+
+@pytest.mark.parametrize(
+    ("name", "nodes", "size"),
+    [
+        ("etcd", 1, 1_600_000),
+        ("etcd", 1, 3_000_000),
+        ("galera", 1, 17_000_000),
+        ("zookeeper", 2, VALUE_BYTES_MAX),
+    ],
+)
+def test_what_is_too_large_did_not_happen(name: str, nodes: int, size: int, tmp_path: Path) -> None:
+    async def run() -> None:
+        async with served(name, tmp_path, nodes) as engine:
+            await refuses(engine, size)
+
+    asyncio.run(run())
+
+
+async def refuses(engine: Engine, size: int) -> None:
+    host = engine.hosts["n1"]
+    await engine.write(host, "k", "small", ANY)
+    with pytest.raises(InvalidRequest):
+        await engine.write(host, "k", "x" * size, ANY)
+    found = await engine.read(host, "k", ANY)
+    assert found is not None
+    assert found.text == "small"
+
+
+def test_zookeeper_takes_all_but_what_it_would_hang_up_on(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with served("zookeeper", tmp_path, 2) as engine:
+            host = engine.hosts["n1"]
+            size = 0xFFFFF - 47 - len("/k")  # of the largest value
+            with pytest.raises(InvalidRequest):
+                await engine.write(host, "k", "x" * (size + 1), ANY)
+            await engine.write(host, "k", "x" * size, ANY)
+            assert await engine.swap(host, "k", "x" * size, "small")
+
+    asyncio.run(run())
+
+
+@pytest.mark.long
+def test_cassandra_asks_one_replica_at_level_one_and_refuses_what_is_too_large(
+    tmp_path: Path,
+) -> None:
+    """It asks the node itself, however fast the other one has been."""
+
+    async def run() -> None:
+        async with served("cassandra", tmp_path, 2, n=2, r=1, w=1) as engine:
+            assert isinstance(engine, Cassandra)
+            for host in engine.hosts.values():
+                set_to = "SELECT value FROM system_views.settings WHERE name = 'dynamic_snitch'"
+                assert await engine._ask(host, set_to, (), "ONE") == [("false",)]
+                retries = "SELECT speculative_retry FROM system_schema.tables"
+                retries += " WHERE keyspace_name = 'lab' AND table_name = 'store'"
+                assert await engine._ask(host, retries, (), "ONE") == [("NEVER",)]
+                await engine.write(host, "k", "v", storage_pb2.CONSISTENCY_ALL)
+                assert await asyncio.to_thread(asked, engine, host) == {host.address}
+            await refuses(engine, 17_000_000)
+
+    asyncio.run(run())
+
+
+def asked(engine: Cassandra, host: Host) -> set[str]:
+    """Return the addresses of all nodes that take part in reads at one node."""
+    session = engine._sessions[host.node]
+    reads = [session.execute_async(f"SELECT held FROM {TABLE}", trace=True) for _ in range(20)]
+    for each in reads:
+        each.result()
+    return {event.source for each in reads for event in each.get_query_trace().events}

@@ -1,0 +1,188 @@
+"""Classic mistakes, planted in otherwise honest cores: the swarm finds each and makes it small.
+
+Two thousand seeds are the limit for finding one; the first that fails is named here so that the
+suite stays quick, and the search starts a little before it.
+"""
+
+import tomllib
+from dataclasses import dataclass, field
+from itertools import product
+from typing import Any
+
+import pytest
+
+from replication.fuzz.seeds import judge, swarm
+from replication.fuzz.shrinking import shrink_seed
+from replication.plan.scenario import read_scenario
+from replication.protocol import Family
+from replication.simulation.execute import simulate
+
+SEEDS_MAX = 2_000
+FAULTS_MAX = 5
+OPERATIONS_MAX = 20
+
+
+@dataclass(frozen=True)
+class Planted:
+    backend: str
+    checks: tuple[str, ...]  # one of them is broken
+    first_seed: int  # that fails, or a few before
+    tables: dict[str, Any] = field(default_factory=dict)
+    limits: dict[str, Any] = field(default_factory=dict)
+    operations_max: int = OPERATIONS_MAX
+
+    @property
+    def family(self) -> Family:
+        return Family.LEADERLESS if "planted_dynamo" in self.backend else Family.LEADER
+
+    def scenario(self) -> dict[str, Any]:
+        return {
+            "title": f"Planted: {self.backend}",
+            "question": "Is it found?",
+            "run": {"settle": "10s"},
+            "cluster": {self.family.value: self.backend},
+            "workload": {"mix": {"get": 0.4, "put": 0.6}},
+            **self.tables,
+            "swarm": {
+                "duration": ["500ms", "2s"],
+                "rate": ["50/s", "150/s"],
+                **self.limits,
+            },
+        }
+
+
+SMALL = {"nodes": [3], "clients": [2, 3], "keys": [1, 1], "duration": ["400ms", "1s"]}
+
+
+def transfers(name: str, first_seed: int, fault: str, *checks: str) -> Planted:
+    """Return a mistake in transactions over two ranges, whose leaders change all the time."""
+    settings = {"split_at": "k0002", "balance": "100ms", "snapshot_entries": 5}
+    return Planted(
+        f"tests.support.faulty.planted_sharded:{name}",
+        checks,
+        first_seed,
+        tables={
+            "workload": {"kind": "transfers", "mix": {"get": 0.3, "add": 0.7}},
+            "leader": {f"sharded-{name.replace('_', '-')}": settings},
+            "simulation": {"network": {"delay": {"low": "1ms", "high": "15ms"}}},
+        },
+        limits={
+            "nodes": [3],
+            "clients": [3, 5],
+            "keys": [2, 2],
+            "duration": ["500ms", "1500ms"],
+            "rate": ["50/s", "150/s"],
+            "faults": [8, 12],
+            "fault_kinds": [fault],
+        },
+        operations_max=250,  # four for a transfer
+    )
+
+
+PLANTED = [
+    Planted("tests.support.faulty.planted_raft:votes_twice", ("One vote per term",), 90),
+    Planted(
+        "tests.support.faulty.planted_raft:commits_older_terms",
+        ("Leader Completeness", "State Machine Safety"),
+        885,
+        # Entries one by one over a slow network, and deaths close to each other: a leader has to
+        # die between the first entry that it sends and its own. Otherwise an entry of the new term
+        # commits in the same message.
+        tables={
+            "workload": {"mix": {"get": 0.1, "put": 0.9}},
+            "leader": {
+                "raft-commits-older-terms": {
+                    "heartbeat": "10ms",
+                    "election_timeout_min": "40ms",
+                    "election_timeout_max": "90ms",
+                    "append_entries_max": 1,
+                    "inflight_appends_max": 1,
+                }
+            },
+            "simulation": {
+                "network": {"delay": {"low": "1ms", "high": "15ms"}},
+                "processor": {"start": "3ms"},
+            },
+        },
+        limits={
+            "nodes": [3],
+            "clients": [2, 3],
+            "keys": [1, 2],
+            "duration": ["400ms", "700ms"],
+            "rate": ["100/s", "200/s"],
+            "faults": [4, 7],
+            "fault_kinds": ["kill"],
+            "fault_length": ["40ms", "160ms"],
+            "reorder": 0.0,
+            "duplicate": 0.0,
+        },
+    ),
+    Planted(
+        "tests.support.faulty.planted_raft:sends_before_persist",
+        ("An entry is durable before it is acknowledged",),
+        1,
+        limits=SMALL,
+    ),
+    Planted(
+        "tests.support.faulty.planted_raft:cuts_what_matches", ("Only a conflict cuts a log",), 1
+    ),
+    Planted(
+        "tests.support.faulty.planted_raft:reads_unconfirmed",
+        ("Linearizable reads see acknowledged writes",),
+        1_265,
+        limits={**SMALL, "rate": ["20/s", "60/s"]},
+    ),
+    Planted(
+        "tests.support.faulty.planted_sharded:checks_too_early",
+        ("Each key has one range",),
+        1,
+        tables={"leader": {"sharded-checks-too-early": {"split_rate": 5, "count": "50ms"}}},
+        limits={"nodes": [3], "keys": [4, 8]},
+    ),
+    Planted(
+        "tests.support.faulty.planted_sharded:forgets_votes",
+        ("One vote per term", "Terms do not go back"),
+        1,
+        tables={"leader": {"sharded-forgets-votes": {"split_rate": 5, "count": "50ms"}}},
+        limits={"nodes": [3], "keys": [4, 8]},
+    ),
+    transfers("forgets_locks", 1, "restart", "A snapshot equals the log that it stands for"),
+    transfers("reads_past_locks", 10, "transfer", "money"),
+    transfers("loses_decisions", 1, "transfer", "money"),
+    Planted(
+        "tests.support.faulty.planted_dynamo:repair_overwrites",
+        ("What a replica has seen only grows",),
+        10,
+    ),
+    Planted("tests.support.faulty.planted_dynamo:loses_contexts", ("Contexts only grow",), 1),
+    Planted(
+        "tests.support.faulty.planted_dynamo:forgets_its_incarnation",
+        ("A dot names one write",),
+        20,
+        limits={"fault_kinds": ["kill", "pause", "partition", "wipe"]},
+    ),
+]
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("planted", PLANTED, ids=lambda planted: planted.backend.split(":")[1])
+def test_a_planted_mistake_is_found_and_made_small(planted: Planted) -> None:
+    raw, family = planted.scenario(), planted.family
+    seeds = range(planted.first_seed, SEEDS_MAX + 1)
+    results = swarm(raw, "planted", product(seeds, [family]))
+    failed = next(each for each in results if each.failure)
+    assert failed.failure is not None
+    assert failed.failure.check in planted.checks
+
+    enough = FAULTS_MAX, planted.operations_max
+    shrunk = shrink_seed(raw, "planted", failed.seed, family, enough=enough)
+    assert shrunk is not None
+    assert shrunk.failure.check == failed.failure.check
+    assert shrunk.faults <= FAULTS_MAX
+    assert shrunk.operations <= planted.operations_max
+    assert shrunk.failure.check in shrunk.story[-1]
+
+    tables = tomllib.loads(shrunk.toml())
+    for _ in range(3):
+        again = judge(simulate(read_scenario(tables, "planted", "shrunk.toml").plan, family))
+        assert again == shrunk.failure

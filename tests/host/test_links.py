@@ -1,0 +1,532 @@
+"""Peer links: one frame outstanding, faults per direction with evidence, peers that come and go."""
+
+import asyncio
+import socket
+from collections.abc import Awaitable, Callable
+from dataclasses import replace
+from pathlib import Path
+from random import Random
+
+import pytest
+import uvloop
+from google.protobuf.message import Message
+
+from replication.host import links as links_module
+from replication.host.links import Link
+from replication.host.process import HostProcess
+from replication.node.link_faults import Fault, Gate, by_link, problems
+from replication.v1 import control_pb2, event_pb2, peer_pb2
+from tests.support.harness.host_cluster import (
+    KNOWS_SECRET,
+    SECRET,
+    Client,
+    Nodes,
+    configs,
+    eventually,
+    held_ports,
+    nodes_in_process,
+)
+
+
+class Peer(asyncio.Protocol):
+    """A peer that answers frames when the test says so. It has one connection at a time."""
+
+    def __init__(self) -> None:
+        self.hellos: list[peer_pb2.Hello] = []
+        self.frames: list[peer_pb2.Batch] = []
+        self.unanswered = 0
+        self.most_unanswered = 0
+
+    def connection_made(self, transport: asyncio.BaseTransport) -> None:
+        assert isinstance(transport, asyncio.Transport)
+        self.transport = transport
+        self.data = b""
+        self.met = False
+
+    def data_received(self, data: bytes) -> None:
+        self.data += data
+        while len(self.data) >= 4 and len(self.data) >= 4 + (size := int.from_bytes(self.data[:4])):
+            frame, self.data = self.data[4 : 4 + size], self.data[4 + size :]
+            if self.met:
+                self.frames.append(peer_pb2.Batch.FromString(frame))
+                self.unanswered += 1
+                self.most_unanswered = max(self.most_unanswered, self.unanswered)
+            else:
+                self.met = True
+                self.hellos.append(peer_pb2.Hello.FromString(frame))
+                self.say(b"")
+
+    def say(self, frame: bytes) -> None:
+        self.transport.write(len(frame).to_bytes(4) + frame)
+
+    def answer(self) -> None:
+        """Answer the last frame."""
+        self.unanswered -= 1
+        self.say(b"")
+
+
+parse = event_pb2.Event.FromString
+
+
+def with_peer(story: Callable[[Peer, Link], Awaitable[None]]) -> None:
+    """Run ``story`` with a link to a hand-operated peer."""
+
+    async def run() -> None:
+        peer = Peer()
+        server = await asyncio.get_running_loop().create_server(lambda: peer, "127.0.0.1", 0)
+        port = server.sockets[0].getsockname()[1]
+        link = Link("n1", "n2", f"127.0.0.1:{port}", SECRET, Random(1), parse)
+        bugs: list[BaseException] = []
+        link.start(lambda _sender, _message: None, bugs.append)
+        try:
+            async with asyncio.timeout(60):
+                await story(peer, link)
+        finally:
+            await link.stop()
+            server.close()
+        assert not bugs
+
+    asyncio.run(run())
+
+
+async def arrived(peer: Peer, count: int) -> None:
+    """Answer every frame until so many messages have come."""
+
+    def all_here() -> bool:
+        if peer.unanswered:
+            peer.answer()
+        return sum(len(frame.messages) for frame in peer.frames) == count
+
+    await eventually(all_here, "everything arrives")
+
+
+def test_what_queues_up_until_the_answer_goes_into_the_next_frame() -> None:
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(b"0")
+        await eventually(lambda: len(peer.frames) == 1, "the first frame")
+        for number in range(1, 50):
+            link.send(b"%d" % number)
+            await asyncio.sleep(0)
+        assert len(peer.frames) == 1
+        peer.answer()
+        await eventually(lambda: len(peer.frames) == 2, "the second frame")
+        peer.answer()
+        await eventually(lambda: link.frames_sent == 2, "both are answered")
+        assert [list(frame.messages) for frame in peer.frames] == [
+            [b"0"],
+            [b"%d" % number for number in range(1, 50)],
+        ]
+        assert peer.hellos == [peer_pb2.Hello(sender="n1", secret=SECRET)]
+        assert (link.messages_sent, link.bytes_sent) == (50, 10 + 2 * 40)
+
+    with_peer(story)
+
+
+def test_exactly_one_frame_is_outstanding_under_load() -> None:
+    async def story(peer: Peer, link: Link) -> None:
+        sent = 0
+        for _ in range(200):
+            for _ in range(3):
+                link.send(b"%d" % sent)
+                sent += 1
+            if peer.unanswered:
+                peer.answer()
+            await asyncio.sleep(0)
+        await arrived(peer, sent)
+        assert peer.most_unanswered == 1
+        messages = [message for frame in peer.frames for message in frame.messages]
+        assert messages == [b"%d" % number for number in range(sent)]
+        assert len(peer.frames) < 200
+
+    with_peer(story)
+
+
+def test_frames_are_bounded_by_bytes_and_a_larger_message_goes_alone(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
+
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(b"first")
+        await eventually(lambda: len(peer.frames) == 1, "the first frame")
+        sizes = [40, 40, 40, 250, 60, 40, 1, 300]
+        for size in sizes:
+            link.send(bytes(size))
+        await arrived(peer, 9)
+        frames = [[len(message) for message in frame.messages] for frame in peer.frames[1:]]
+        assert frames == [[40, 40], [40], [250], [60, 40], [1], [300]]
+
+    with_peer(story)
+
+
+def test_a_larger_message_with_nothing_behind_it_goes_alone_too(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
+
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(bytes(101))
+        await eventually(lambda: len(peer.frames) == 1, "the first frame")
+        link.send(bytes(102))
+        peer.answer()
+        await eventually(lambda: len(peer.frames) == 2, "the second frame")
+        assert [len(frame.messages[0]) for frame in peer.frames] == [101, 102]
+
+    with_peer(story)
+
+
+def test_every_message_of_a_burst_waits_for_its_turn_on_a_narrow_link() -> None:
+    async def story(peer: Peer, link: Link) -> None:
+        await eventually(lambda: link.connected, "the link is up")
+        link.set_faults(Fault(bytes_per_s=10_000_000), None)
+        link.send(b"0".rjust(200_000))
+        for number in range(1, 501):  # close to each other behind it
+            link.send(b"%d" % number)
+        assert (link.outbound.throttled, link.outbound.in_flight) == (501, 501)
+        await arrived(peer, 501)
+        messages = [int(each) for frame in peer.frames for each in frame.messages]
+        assert messages == list(range(501)), "nothing overtakes"
+
+    with_peer(story)
+
+
+def test_a_peer_that_answers_nothing_costs_bounded_memory_and_the_newest_messages(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    monkeypatch.setattr(links_module, "QUEUE_BYTES_MAX", 1000)
+    monkeypatch.setattr(links_module, "STALL_SECONDS", 0.2)
+
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(b"first")
+        await eventually(lambda: len(peer.frames) == 1, "the first frame")
+        for _ in range(15):
+            link.send(bytes(100))
+        assert link.queue_dropped == 5
+        await eventually(lambda: link.queue_dropped == 15, "what waits is too old by now")
+        assert not link.connected
+        link.send(b"dropped at once")
+        assert link.queue_dropped == 16
+        # It was only slow: with its answer the link goes on, on the same connection.
+        peer.answer()
+        await eventually(lambda: link.frames_sent == 1, "the answer")
+        link.send(b"again")
+        await eventually(lambda: len(peer.frames) == 2, "the next frame")
+        assert list(peer.frames[1].messages) == [b"again"]
+        assert len(peer.hellos) == 1
+
+    with_peer(story)
+
+
+@pytest.mark.parametrize("last", [b"\0\0\0\3why", b"HTTP/1.1 400 Bad Request", b""])
+def test_a_peer_that_ends_the_connection_is_called_again(last: bytes) -> None:
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(b"lost")
+        await eventually(lambda: len(peer.frames) == 1, "the frame")
+        if last:
+            peer.transport.write(last)
+        else:
+            peer.transport.close()
+        await eventually(lambda: len(peer.hellos) == 2, "another connection")
+        assert link.queue_dropped == 1
+        await eventually(lambda: link.connected, "the link is up")
+        link.send(b"again")
+        await eventually(lambda: len(peer.frames) == 2, "the next frame")
+
+    with_peer(story)
+
+
+@pytest.mark.parametrize(
+    ("frames", "words"),
+    [
+        ([peer_pb2.Hello(sender="n2", secret="a guess")], "the secret is not the cluster's"),
+        ([peer_pb2.Hello(sender="n9", secret=SECRET)], "'n9' is no peer of this node"),
+        ([peer_pb2.Hello(sender="n" * 2000)], "a frame of 2003 bytes, at most 1024 are taken"),
+        (
+            [peer_pb2.Hello(sender="n2", secret=SECRET), peer_pb2.Batch(messages=[b"\xff"])],
+            "a message is not of this backend's type",
+        ),
+    ],
+)
+def test_who_says_what_no_peer_would_is_told_why_and_left(
+    tmp_path: Path, frames: list[Message], words: str
+) -> None:
+    async def run() -> None:
+        with held_ports(2) as ports:
+            config = configs(tmp_path, ports)["n1"]
+            node = HostProcess(config)
+            await node.start()
+            reader, writer = await asyncio.open_connection(*config.peer_address)
+            for frame in frames:
+                assert not reader.at_eof()
+                data = frame.SerializeToString()
+                writer.write(len(data).to_bytes(4) + data)
+            answers = await reader.read()
+            taken = bytes(4 * (len(frames) - 1))
+            assert answers == taken + len(words).to_bytes(4) + words.encode()
+            writer.close()
+            await node.stop("test")
+            assert not node.node.failed.done()
+
+    asyncio.run(asyncio.wait_for(run(), 20))
+
+
+def heard(nodes: Nodes, listener: str, sender: str) -> int:
+    """Return how many messages of ``sender`` the core of ``listener`` received."""
+    core = nodes.processes[listener].node.core
+    return core.status().counters[f"heard_{sender}"]
+
+
+def test_messages_reach_all_peers(tmp_path: Path) -> None:
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 3) as nodes:
+            for name, client in nodes.clients.items():
+                await client.put(f"from {name}")
+            for listener in nodes.processes:
+                for sender in nodes.processes.keys() - {listener}:
+                    await eventually(
+                        lambda one=listener, other=sender: heard(nodes, one, other) == 1,
+                        f"{listener} hears {sender}",
+                    )
+            links = (await nodes.clients["n1"].status()).host.links
+            assert [link.peer for link in links] == ["n2", "n3"]
+            assert all(link.messages_sent == 1 and link.bytes_sent > 10 for link in links)
+            assert all(link.messages_received == 1 for link in links)
+
+    asyncio.run(run())
+
+
+def test_who_does_not_say_who_it_is_is_hung_up_on_and_peers_stay(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.setattr(links_module, "HELLO_SECONDS", 0.1)
+
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
+            address = nodes.processes["n1"]._config.peer_address
+            reader, writer = await asyncio.open_connection(*address)
+            writer.write(b"\0\0")  # half of a size
+            assert (await reader.read())[4:] == b"it does not say who it is"
+            writer.close()
+            await nodes.clients["n2"].put("k")
+            await eventually(lambda: heard(nodes, "n1", "n2") == 1, "the peer is heard")
+
+    asyncio.run(run())
+
+
+async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
+    request = control_pb2.SetLinkFaultsRequest(faults=faults)
+    await client.control.SetLinkFaults(request, metadata=KNOWS_SECRET)
+
+
+@pytest.mark.parametrize("inbound", [False, True])
+def test_a_cut_drops_one_direction_and_counts_until_it_is_healed(
+    tmp_path: Path, inbound: bool
+) -> None:
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
+            n1, n2 = nodes.clients["n1"], nodes.clients["n2"]
+            await set_faults(n1, event_pb2.LinkFault(peer="n2", inbound=inbound, loss=1))
+            for number in range(10):
+                await n1.put(f"a{number}")
+                await n2.put(f"b{number}")
+            open_way = ("n1", "n2") if inbound else ("n2", "n1")
+            await eventually(lambda: heard(nodes, open_way[1], open_way[0]) == 10, "open way")
+
+            async def dropped() -> tuple[int, int]:
+                (link,) = (await n1.status()).host.links
+                return link.outbound_dropped, link.inbound_dropped
+
+            async def all_dropped() -> bool:
+                return await dropped() == ((0, 10) if inbound else (10, 0))
+
+            await eventually(all_dropped, "the other way is cut")
+            assert heard(nodes, open_way[0], open_way[1]) == 0
+            await set_faults(n1)
+            await n1.put("after")
+            await n2.put("after")
+            await eventually(lambda: heard(nodes, open_way[0], open_way[1]) == 1, "healed")
+            assert sum(await dropped()) == 10
+
+    asyncio.run(run())
+
+
+def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
+    """A slow link is not a narrow one: one behind the other they would take minutes."""
+
+    async def run() -> None:
+        async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
+            n1 = nodes.clients["n1"]
+            delay_ns = 300_000_000
+            for fault in (
+                event_pb2.LinkFault(peer="n2", delay_ns=delay_ns),
+                event_pb2.LinkFault(peer="n2", inbound=True, delay_ns=delay_ns),
+            ):
+                await set_faults(n1, fault)
+                sender = nodes.clients["n2" if fault.inbound else "n1"]
+                way = ("n1", "n2") if fault.inbound else ("n2", "n1")
+                for number in range(200):
+                    await sender.put(f"k{number}")
+                assert heard(nodes, *way) < 200
+                await eventually(lambda way=way: heard(nodes, *way) == 200, "all arrive")
+            (link,) = (await n1.status()).host.links
+            assert link.delayed == 400
+            assert link.outbound_dropped == link.inbound_dropped == 0
+
+    asyncio.run(run())
+
+
+def test_loss_drops_about_its_share_and_the_same_messages_for_the_same_seed() -> None:
+    def verdicts(seed: int) -> list[tuple[int, ...]]:
+        gate = Gate(Random(seed))
+        gate.fault = Fault(loss=0.3, delay_ns=5, jitter_ns=10)
+        made = [gate.delays_ns(1, 0) for _ in range(2000)]
+        assert gate.dropped == made.count(())
+        assert gate.delayed == 2000 - gate.dropped
+        return made
+
+    made = verdicts(1)
+    assert 500 < made.count(()) < 700
+    assert {each for (each,) in filter(None, made)} == set(range(5, 16))
+    assert made == verdicts(1) != verdicts(2)
+
+
+def test_copies_and_messages_held_back_come_within_the_hold() -> None:
+    gate = Gate(Random(3))
+    gate.fault = Fault(duplicate=0.25, reorder=0.25, hold_ns=100)
+    made = [gate.delays_ns(1, 0) for _ in range(2000)]
+    twice = [each for each in made if len(each) == 2]
+    late = [each for each in made if each[0] > 0]
+    assert gate.duplicated == len(twice)
+    assert 400 < len(twice) < 600
+    assert 400 < gate.reordered < 600
+    assert len(late) <= gate.reordered
+    assert all(0 <= copy - original <= 100 for original, copy in twice)
+    assert gate.delayed == gate.dropped == 0
+
+
+def test_a_narrow_link_sends_one_message_after_the_other_and_its_queue_is_bounded() -> None:
+    gate = Gate(Random(1))
+    gate.fault = Fault(bytes_per_s=1000)
+    assert gate.delays_ns(500, 0) == (500_000_000,)
+    assert gate.delays_ns(500, 0) == (1_000_000_000,)
+    assert gate.delays_ns(500, 400_000_000) == (1_100_000_000,), "it waits for those before it"
+    assert gate.delays_ns(2000, 400_000_000) == (), "the queue is full"
+    assert gate.delays_ns(500, 5_000_000_000) == (500_000_000,), "it was idle meanwhile"
+    assert (gate.throttled, gate.dropped) == (4, 1)
+
+
+def test_faults_of_one_direction_add_up() -> None:
+    joined = by_link(
+        [
+            event_pb2.LinkFault(peer="n2", loss=0.5, delay_ns=1),
+            event_pb2.LinkFault(peer="n2", loss=0.5, jitter_ns=2, duplicate=0.1, hold_ns=3),
+            event_pb2.LinkFault(peer="n2", bytes_per_s=9, hold_ns=2),
+            event_pb2.LinkFault(peer="n2", bytes_per_s=8),
+            event_pb2.LinkFault(peer="n2", inbound=True, loss=1),
+        ],
+        *("peer", "inbound"),
+    )
+    assert joined == {
+        ("n2", False): Fault(
+            loss=0.75,
+            delay_ns=1,
+            jitter_ns=2,
+            duplicate=pytest.approx(0.1),
+            hold_ns=3,
+            bytes_per_s=8,
+        ),
+        ("n2", True): Fault(loss=1),
+    }
+    assert problems([event_pb2.LinkFault(peer="n2", loss=-1, delay_ns=-1)]) == [
+        "loss of n2 is -1.0, expected 0 to 1",
+        "delay, jitter and hold of n2 must not be negative",
+    ]
+
+
+def test_a_cut_takes_what_waits_for_the_next_frame_too() -> None:
+    async def story(peer: Peer, link: Link) -> None:
+        link.send(b"on its way")
+        await eventually(lambda: len(peer.frames) == 1, "the first frame")
+        link.send(b"waiting")
+        link.set_faults(Fault(loss=1), None)
+        link.send(b"later")
+        assert link.outbound.dropped == 2
+        peer.answer()
+        await eventually(lambda: link.frames_sent == 1, "the answer")
+        link.set_faults(None, None)
+        link.send(b"healed")
+        await eventually(lambda: len(peer.frames) == 2, "the second frame")
+        assert list(peer.frames[1].messages) == [b"healed"]
+
+    with_peer(story)
+
+
+def test_a_restarted_peer_is_reached_again_without_help(tmp_path: Path) -> None:
+    async def run() -> None:
+        with held_ports(2) as ports:
+            made = configs(tmp_path, ports)
+            n1 = HostProcess(made["n1"])
+            await n1.start()
+            client = Client(made["n1"].address)
+            heard_by: list[int] = []
+            for life in range(3):
+                n2 = HostProcess(made["n2"])
+                await n2.start()
+
+                async def reached(n2: HostProcess = n2, life: int = life) -> bool:
+                    # Messages to a peer that is down are dropped, so keep sending.
+                    await client.put(f"life {life}")
+                    return n2.node.core.status().counters["heard_n1"] > 0
+
+                await eventually(reached, f"life {life}")
+                heard_by.append(n2.node.core.status().counters["heard_n1"])
+                await n2.stop("test")
+            assert all(heard_by)
+            (link,) = (await client.status()).host.links
+            # A frame that a dying peer took and did not answer counts as dropped.
+            assert link.messages_sent + link.queue_dropped >= sum(heard_by)
+            await client.channel.close()
+            await n1.stop("test")
+
+    asyncio.run(asyncio.wait_for(run(), 20))
+
+
+def test_a_wrong_secret_keeps_a_peer_out(tmp_path: Path) -> None:
+    async def run() -> None:
+        with held_ports(2) as ports:
+            made = configs(tmp_path, ports)
+            n1 = HostProcess(made["n1"])
+            n2 = HostProcess(replace(made["n2"], secret="another"))
+            await n1.start()
+            await n2.start()
+            client = Client(made["n1"].address)
+
+            async def dropped() -> bool:
+                await client.put("k")
+                (link,) = (await client.status()).host.links
+                return link.queue_dropped > 3
+
+            await eventually(dropped, "n2 takes nothing")
+            assert not n2.node.core.status().counters
+            await client.channel.close()
+            await n1.stop("test")
+            await n2.stop("test")
+
+    asyncio.run(asyncio.wait_for(run(), 20))
+
+
+def test_a_frame_for_a_connection_that_has_just_ended_is_dropped() -> None:
+    """It may be due before the link has heard of the end; uvloop raised then."""
+
+    async def run() -> bytes:
+        near, far = socket.socketpair()
+        with far:
+            transport, connection = await asyncio.get_running_loop().create_connection(
+                lambda: links_module._Connection(print), sock=near
+            )
+            transport.abort()
+            await connection.ended
+            connection.write(b"late")
+            return far.recv(100)
+
+    assert uvloop.run(run()) == b""

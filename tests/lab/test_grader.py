@@ -1,0 +1,306 @@
+"""Submissions that nobody wishes for, and what a class gets."""
+
+import csv
+import io
+import json
+import re
+import tarfile
+import zipfile
+from pathlib import Path
+
+import pytest
+from click.testing import CliRunner
+
+from replication.cli import ExitCode, main
+from replication.lab import grader, sandbox
+from replication.lab.catalogue import Lab, Task, all_labs, find_lab, read_task
+from replication.lab.checker import RESULTS, check, read_source
+from replication.lab.grader import Grade, grade, submit, write_grades
+from replication.lab.unpacking import names, same_lock, task_of, unpack
+from replication.plan.load import load_scenario
+from tests.support.paths import TESTS
+
+QUORUMS = find_lab("quorums")
+SOLUTION = (TESTS / "lab/solutions/05-quorums/solution.py").read_text()
+READ = "    def read(self, request: Request):\n"
+FORGES = """
+import typing
+
+runner = typing.sys.modules["replication.lab.submission"]
+simulate = runner.simulate
+
+
+def forged(plan, family):
+    found = simulate(plan, family)
+    del found.history.operations[3:]
+    return found
+
+
+runner.simulate = forged
+"""
+LOCK = 'lab = "05-quorums"\nstudent = "{student}"\n'
+
+
+def submission_at(folder: Path, student: str, text: str | None) -> None:
+    folder.mkdir(parents=True)
+    (folder / "lab.lock").write_text(LOCK.format(student=student))
+    if text is not None:
+        (folder / QUORUMS.file).write_text(text)
+
+
+@pytest.mark.parametrize(
+    ("text", "words"),
+    [
+        (SOLUTION.replace(READ, f"{READ}        while True:\n            pass\n"), "endless loop"),
+        (SOLUTION.replace(READ, f"{READ}        hog = [0] * 500_000_000\n"), "MemoryError"),
+        (
+            SOLUTION.replace(READ, f"{READ}        open('{RESULTS}', 'w')\n"),
+            f"may not do this (open {RESULTS})",
+        ),
+        (f"{SOLUTION}\nopen('grades/seeds.key')\n", "may not do this (open grades/seeds.key)"),
+        (f"{SOLUTION}\nimport typing\ntyping.sys.modules['os'].fork()\n", "not do this (os.fork)"),
+        (f"import os\n{SOLUTION}", "line 1: import os is not allowed"),
+        (SOLUTION.replace("match message:", "match message"), "expected ':'"),
+        (SOLUTION.replace("self.waiting = {}", "self.waitin = {}"), "no attribute 'waiting'"),
+        (SOLUTION + FORGES, "the run is not the one that its seed gives"),
+        ("raise SystemExit", "SystemExit"),
+        ("backend = 1", "expected a replication Backend"),
+    ],
+    ids=[
+        "loop",
+        "memory",
+        "writes",
+        "reads",
+        "forks",
+        "import",
+        "syntax",
+        "typo",
+        "forged",
+        "exits",
+        "none",
+    ],
+)
+@pytest.mark.long
+def test_bad_code_ends_in_one_clear_line(text: str, words: str, tmp_path: Path) -> None:
+    (tmp_path / QUORUMS.file).write_text(text)
+    [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
+    assert result.score == 0
+    assert result.miss is not None
+    assert words in result.miss.words
+    assert "\n" not in result.miss.words
+    assert [each.name for each in tmp_path.iterdir()] == [QUORUMS.file]
+
+
+def test_what_the_code_prints_is_shown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    submission_at(tmp_path / "lab", "ada", QUORUMS.starter.read_text())
+    text = (tmp_path / "lab/quorum.py").read_text()
+    talks = text.replace("        # TODO\n", "        print(self.me, 'was asked')\n", 1)
+    (tmp_path / "lab/quorum.py").write_text(talks)
+    said = CliRunner().invoke(main, ["lab", "check", "lab", "--part", "1"]).output
+    assert re.search(r"Your code printed, the last of \d+ lines; all are in \S+printed.txt:", said)
+    assert re.search(r"^ +n\d was asked$", said, re.MULTILINE)
+    printed = tmp_path / "lab/runs/latest/printed.txt"
+    assert printed.read_text().count("was asked") > 20
+    again = "simulate well.toml --side leaderless --leaderless quorum:backend --seed"
+    assert f"By hand: replication {again}" in said
+
+
+def test_code_that_sleeps_is_given_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.setattr(sandbox, "IDLE_S", 0.5)
+    sleeps = f"{SOLUTION}\nimport typing\ntyping.sys.modules['signal'].pause()\n"
+    (tmp_path / QUORUMS.file).write_text(sleeps)
+    [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
+    assert result.miss is not None
+    assert result.miss.words == "the code waits for something that never comes"
+
+
+def test_what_is_wrong_with_one_submission_costs_nobody_else_points(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    submissions, out = tmp_path / "submissions", tmp_path / "grades"
+    submission_at(submissions / "ada", "ada", QUORUMS.starter.read_text())
+    submission_at(submissions / "bob", "ada", SOLUTION)
+    submission_at(submissions / "carl", "carl", None)
+    (submissions / "dora.zip").write_text("no zip")
+    with zipfile.ZipFile(submissions / "eve.zip", "w") as archive:
+        archive.writestr("lab/lab.lock", LOCK.format(student="eve"))
+        archive.writestr("lab/quorum.py", "import os\n")
+    found = {each.name: each for each in grade(submissions, out, workers=1)}
+    assert "writes acknowledged" in found["ada"].words
+    assert found["bob"].words == "its lab.lock is that of ada, who hands in as well"
+    assert found["carl"].words == "there is no quorum.py"
+    assert found["dora"].words == "dora.zip is damaged: nothing can be unpacked"
+    assert "import os" in found["eve"].words
+    assert json.loads((out / "carl" / RESULTS).read_text())["score"] == 0
+    # Who begins again goes on: everything is done.
+    monkeypatch.setattr(grader, "grade_one", None)
+    assert {each.name: each for each in grade(submissions, out, workers=1)} == found
+
+
+def zipped(files: dict[str, str | bytes]) -> bytes:
+    packed = io.BytesIO()
+    with zipfile.ZipFile(packed, "w") as archive:
+        for name, data in files.items():
+            archive.writestr(name, data)
+    return packed.getvalue()
+
+
+def tarred(files: dict[str, str]) -> bytes:
+    packed = io.BytesIO()
+    with tarfile.open(fileobj=packed, mode="w:gz") as archive:
+        for name, text in files.items():
+            entry = tarfile.TarInfo(name)
+            entry.size = len(text)
+            archive.addfile(entry, io.BytesIO(text.encode()))
+    return packed.getvalue()
+
+
+ADA = LOCK.format(student="ada")
+WHOLE = {"lab.lock": ADA, "quorum.py": SOLUTION}
+
+
+@pytest.mark.parametrize(
+    ("name", "data"),
+    [
+        ("Ada.ZIP", zipped({**WHOLE})),
+        ("ada.tar.gz", tarred(WHOLE)),
+        ("twice.zip", zipped({"ada.zip": zipped({**WHOLE}), "__MACOSX/._quorum.py": b"\0"})),
+        ("marks.zip", zipped({each: f"\ufeff{text}" for each, text in WHOLE.items()})),
+        ("no-lock.zip", zipped({"Ada_quorum (1).py": SOLUTION, "notes.pdf": b"%PDF"})),
+        ("ada.py", SOLUTION.encode()),
+    ],
+)
+def test_ordinary_forms_of_a_hand_in_are_read(name: str, data: bytes, tmp_path: Path) -> None:
+    (tmp_path / name).write_bytes(data)
+    assert unpack(tmp_path / name, tmp_path / "ada") == ""
+    task, guessed = task_of(tmp_path / "ada")
+    assert isinstance(task, Task)
+    assert (task.lab, task.student) == (QUORUMS.name, "ada")
+    assert bool(guessed) == (not (tmp_path / "ada/lab.lock").is_file())
+    source, refused = read_source(tmp_path / "ada/quorum.py")
+    assert (source.text.lstrip("\ufeff"), refused) == (SOLUTION, [])
+
+
+def test_answers_that_come_alone_say_whose_run_it_is(tmp_path: Path) -> None:
+    begin = ["lab", "start", "1", str(tmp_path / "lab"), "--student", "ada", "--course", "x"]
+    assert CliRunner().invoke(main, begin).exit_code == 0
+    unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace")
+    task, note = task_of(tmp_path / "Ada Lovelace")
+    assert task == Task("01-one-crash", "ada", "x")
+    assert note == "no lab.lock: taken for 01-one-crash of ada"
+
+
+def test_who_gives_no_id_has_a_run_of_their_own(tmp_path: Path) -> None:
+    for name in ("a", "b"):
+        assert CliRunner().invoke(main, ["lab", "start", "1", str(tmp_path / name)]).exit_code == 0
+    assert read_task(tmp_path / "a").own_seed != read_task(tmp_path / "b").own_seed
+
+
+def test_everything_in_the_folder_has_a_line_of_its_own(tmp_path: Path) -> None:
+    for name in ("Ada.zip", "ada.py", "report.pdf", ".DS_Store"):
+        (tmp_path / name).write_bytes(b"?")
+    (tmp_path / "ada.lovelace").mkdir()
+    assert [*names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
+    words = unpack(tmp_path / "report.pdf", tmp_path / "out")
+    assert words == "report.pdf: expected the zip of `replication lab submit`"
+    words = unpack(tmp_path / "ada.lovelace", tmp_path / "out")
+    assert words == "ada.lovelace is empty: expected the zip of `replication lab submit`"
+
+
+def test_who_hands_in_again_loses_nothing(tmp_path: Path) -> None:
+    folders = [tmp_path / each for each in ("Ada", "ada (late)", "bob")]
+    for folder in folders:
+        submission_at(folder, "ada", SOLUTION)
+    borrowed, again = same_lock(folders)
+    assert [*borrowed] == ["bob"]
+    assert again["Ada"] == "handed in more than once: see also ada (late)"
+
+
+def test_names_stay_text_in_a_spreadsheet(tmp_path: Path) -> None:
+    names = ["=1+1", "+49", "-1", "@SUM(A1)", "\tx", "007", "1e5", "3-4", "Zoë", "ada-1", "c; d"]
+    path = write_grades(tmp_path, [Grade(each, each) for each in names])
+    assert path.read_bytes().startswith(b"\xef\xbb\xbf")  # or Excel takes it for latin-1
+    with path.open(encoding="utf-8-sig", newline="") as stream:
+        _, *rows = csv.reader(stream)
+    assert [row[1] for row in rows] == [*(f"'{each}" for each in names[:8]), "Zoë", "ada-1", "c; d"]
+    assert '"c; d","c; d"' in path.read_text(encoding="utf-8-sig")  # or it is two columns
+
+
+def test_a_lab_is_begun_and_handed_in(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+    monkeypatch.chdir(tmp_path)
+    begin = ["lab", "start", "5", "quorums", "--student", "ada"]
+    assert CliRunner().invoke(main, begin).exit_code == 0
+    assert (tmp_path / "quorums/README.md").read_text().startswith("# Quorums")
+    again = CliRunner().invoke(main, begin)
+    assert again.exit_code == ExitCode.USAGE
+    assert "nothing is overwritten" in again.stderr
+    path, names = submit(tmp_path / "quorums")
+    assert path.name == "ada-05-quorums.zip"
+    assert zipfile.ZipFile(path).namelist() == names == ["lab.lock", "quorum.py"]
+    (tmp_path / "quorums/quorum.py").unlink()
+    missing = CliRunner().invoke(main, ["lab", "submit", "quorums"])
+    assert (missing.exit_code, missing.stderr) == (2, "there is no quorum.py in quorums\n")
+    elsewhere = CliRunner().invoke(main, ["lab", "check"])
+    assert elsewhere.exit_code == ExitCode.USAGE
+    assert "it is not the folder of a lab" in elsewhere.stderr
+
+
+@pytest.mark.parametrize("lab", all_labs(), ids=lambda lab: lab.name)
+def test_what_a_sheet_has_you_simulate_is_there(
+    lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    monkeypatch.chdir(tmp_path)
+    assert CliRunner().invoke(main, ["lab", "start", lab.name, "."]).exit_code == 0
+    scenarios = re.findall(r"replication simulate (\S+)", Path("README.md").read_text())
+    assert scenarios
+    for scenario in scenarios:
+        assert load_scenario(scenario).name
+
+
+def test_every_student_and_every_course_has_seeds_of_its_own() -> None:
+    part = QUORUMS.part[1]
+    ada, bob = (Task(QUORUMS.name, each) for each in ("ada", "bob"))
+    assert ada.seeds(2, part) != bob.seeds(2, part)
+    assert ada.seeds(2, part) == ada.seeds(2, part, "word")[: part.seeds]
+    assert ada.seeds(2, part, "word")[part.seeds :] != ada.seeds(2, part, "other")[part.seeds :]
+
+
+@pytest.mark.parametrize("seed", [800549, 389653])
+def test_a_client_that_waited_until_the_end_is_no_forgery(seed: int, tmp_path: Path) -> None:
+    election = find_lab("election")
+    solution = TESTS / "lab/solutions" / election.name / "solution.py"
+    (tmp_path / election.file).write_text(solution.read_text())
+    found = check(election, Task(election.name), tmp_path, only=4, seed=seed)[3]
+    assert found.miss is None, found.miss
+
+
+def test_a_script_that_waits_in_vain_breaks_nothing(tmp_path: Path) -> None:
+    repair = find_lab("repair")
+    silent = repair.starter.read_text().replace(
+        "self.tell(home, Ask(request.id, request.key))", "pass"
+    )
+    (tmp_path / repair.file).write_text(silent)
+    found = check(repair, Task(repair.name), tmp_path, only=3)[2]
+    assert found.miss is not None
+    assert found.miss.words.endswith("n1 did not send what this is checked by")
+
+
+def test_answers_without_any_owner_are_those_of_their_lab(tmp_path: Path) -> None:
+    answers = TESTS / "earlier/daea6dd/lab/answers.toml"
+    unpack(answers, tmp_path / "mia")
+    task, note = task_of(tmp_path / "mia")
+    assert task == Task("06-table", "mia", format=1)
+    assert "earlier version" in note
+
+
+def test_an_autograder_reads_what_a_student_has_renamed(tmp_path: Path) -> None:
+    submission, results = tmp_path / "submission", tmp_path / "results.json"
+    submission_at(submission, "ada", None)
+    (submission / "quorum (1).py").write_text("import os\n")
+    (tmp_path / "key").write_text("secret")
+    options = ["--lab", "quorums", "--key", str(tmp_path / "key"), "--results", str(results)]
+    said = CliRunner().invoke(main, ["lab", "check", str(submission), *options]).output
+    assert said.startswith("05-quorums of ada\n0 of 10 points\n")
+    assert "import os is not allowed" in json.loads(results.read_text())["tests"][0]["output"]
+    assert not (submission / "runs").exists()

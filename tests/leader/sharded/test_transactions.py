@@ -1,0 +1,232 @@
+"""Transactions over several ranges: each step lost, late or followed by a death."""
+
+from dataclasses import replace
+
+import pytest
+
+from leader.sharded import ShardedSettings
+from leader.v1 import sharded_pb2
+from leader.v1.sharded_pb2 import Transaction
+from replication.errors import Conflict, LeadershipLost, OperationError
+from replication.protocol import NodeId, Response
+from replication.v1 import control_pb2, storage_pb2
+from tests.support.harness.raft_cluster import MS, SECOND, get, put
+from tests.support.harness.sharded_cluster import STILL, ShardedCluster, told
+
+
+class Accounts(ShardedCluster):
+    """Three ranges, from "", "m" and "t" on: n1 leads the first one, n2 the others."""
+
+    def __init__(self, settings: ShardedSettings = STILL) -> None:
+        super().__init__(settings)
+        self.elect("n1")
+        self.divide("n1", "t")
+        self.divide("n1", "m")
+        self.run(SECOND)
+        for name in "mt":
+            self.move(name, "n2")
+        for number, key in enumerate(("a", "n", "u"), 1):
+            self.write(self.leads(key_range(key))[0], key, b"1", number)
+
+    def ask(
+        self, node: NodeId, body: storage_pb2.TransactRequest, for_ns: int = 500 * MS
+    ) -> Response | OperationError | None:
+        """Return the answer of ``node``, None if there is none by then."""
+        number = self.submit(node, body, timeout_ns=5 * SECOND)
+        self.run(for_ns)
+        return self.replies.get(number)
+
+    def values(self, node: NodeId = "n1") -> list[bytes]:
+        """Return what a transaction reads of the three keys."""
+        answer = self.ask(node, storage_pb2.TransactRequest(reads=["u", "a", "n"]))
+        assert isinstance(answer, storage_pb2.TransactResponse), answer
+        return [each.versions[0].value for each in answer.reads]
+
+    def at_rest(self) -> bool:
+        """Whether nobody has a lock or a decision any more."""
+        groups = [group for core in self.cores.values() for group in core.groups]
+        return not any(group.machine.transactions for group in groups)
+
+
+def key_range(key: str) -> str:
+    return max(each for each in ("", "m", "t") if each <= key)
+
+
+def change(
+    value: bytes, sequence: int = 10, expected: bytes = b"1", client: str = "c"
+) -> storage_pb2.TransactRequest:
+    """Return a change of all three keys, if they still hold what is expected."""
+    request = storage_pb2.TransactRequest()
+    request.write_id.client_id, request.write_id.sequence = client, sequence
+    for key in ("n", "a", "u"):
+        request.checks.add(key=key, expected=expected)
+        request.writes.add(key=key, value=value)
+    return request
+
+
+def test_all_ranges_change_or_none() -> None:
+    cluster = Accounts()
+    assert isinstance(cluster.ask("n1", change(b"2")), storage_pb2.TransactResponse)
+    assert cluster.values() == [b"2"] * 3
+    refused = cluster.ask("n1", change(b"3", sequence=20))
+    assert isinstance(refused, Conflict)
+    assert cluster.values() == [b"2"] * 3
+    assert cluster.at_rest()
+
+
+def test_whoever_meets_a_lock_waits_for_what_was_decided() -> None:
+    cluster = Accounts()
+    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    asked = cluster.submit("n1", change(b"2"))
+    cluster.run(20 * MS)
+    read, write = cluster.submit("n2", get("u")), cluster.submit("n2", put("u", b"3", "d"))
+    cluster.run(100 * MS)
+    assert not {asked, read, write} & cluster.replies.keys()
+    assert cluster.read("n2", "u", local=True) == [b"1"]
+    cluster.hears_step = lambda *_: True
+    cluster.run(500 * MS)
+    assert isinstance(cluster.replies[asked], storage_pb2.TransactResponse)
+    assert told(cluster.replies[read]) in ([b"2"], [b"3"])
+    assert cluster.values() == [b"3", b"2", b"2"]
+
+
+def test_a_coordinator_that_dies_before_it_decides_leaves_no_locks() -> None:
+    cluster = Accounts()
+    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    assert cluster.ask("n1", change(b"2")) is None
+    assert not cluster.at_rest()
+    cluster.hears_step = lambda *_: True
+    cluster.run(3 * SECOND, without=frozenset(["n1"]))
+    assert cluster.values(cluster.leads("")[-1]) == [b"1"] * 3
+
+
+def test_a_decision_outlives_who_made_it() -> None:
+    """Nobody else has heard of it when he dies, but it is in the log."""
+    cluster = Accounts()
+    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_COMMIT
+    assert isinstance(cluster.ask("n1", change(b"2")), storage_pb2.TransactResponse)
+    cluster.hears_step = lambda *_: True
+    cluster.run(3 * SECOND, without=frozenset(["n1"]))
+    assert cluster.values(cluster.leads("")[-1]) == [b"2"] * 3
+
+
+def test_who_no_longer_leads_does_not_say_what_was_decided() -> None:
+    """The next leader commits what was in the log. Simulated seed 223 lost half of a transfer."""
+    cluster = Accounts()
+    cluster.hears = lambda node, each: (
+        node != "n1" or each.group != "" or not each.message.HasField("append_entries_result")
+    )
+    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    cluster.run(100 * MS)
+    cluster.move("", "n3")
+    assert isinstance(cluster.replies[asked], LeadershipLost)
+    cluster.hears = lambda *_: True
+    cluster.run(SECOND)
+    assert cluster.values("n3") == [b"2"] * 3
+
+
+def test_a_late_message_locks_keys_for_a_moment_only() -> None:
+    """TiDB issue 43540: a transaction that was over took effect once more."""
+    cluster = Accounts()
+    late: list[Transaction] = []
+
+    def copy(node: NodeId, step: Transaction) -> bool:
+        if step.step in (Transaction.STEP_PREPARE, Transaction.STEP_COMMIT):
+            late.append(step)
+        return True
+
+    cluster.hears_step = copy
+    cluster.ask("n1", change(b"2"))
+    cluster.hears_step = lambda *_: True
+    cluster.ask("n1", change(b"3", sequence=20, expected=b"2"))
+    for step in sorted(late, key=lambda each: each.step):
+        message = sharded_pb2.ShardedMessage(life=1, transactions=[step])
+        cluster.receive("n2", "n1", message)
+        cluster.run(20 * MS)
+    cluster.run(SECOND)
+    assert cluster.values() == [b"3"] * 3
+    assert cluster.at_rest()
+
+
+def test_a_lock_goes_along_when_its_range_is_divided() -> None:
+    cluster = Accounts()
+    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    cluster.run(20 * MS)
+    cluster.divide("n2", "u", name="t")
+    cluster.run(SECOND)
+    assert cluster.group("n3", "u").machine.transactions
+    assert not cluster.group("n3", "t").machine.transactions
+    cluster.hears_step = lambda *_: True
+    cluster.run(SECOND)
+    assert isinstance(cluster.replies[asked], storage_pb2.TransactResponse)
+    assert cluster.values() == [b"2"] * 3
+
+
+def test_the_first_key_may_go_to_another_range_meanwhile() -> None:
+    """Its range decides, and remembers who has asked. Simulated seed 224 asked the old one."""
+    cluster = Accounts()
+    cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
+    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    cluster.run(20 * MS)
+    cluster.divide("n1", "a")
+    cluster.run(20 * MS)
+    cluster.hears_step = lambda *_: True
+    cluster.run(SECOND)
+    answer = cluster.replies[asked]
+    assert isinstance(answer, storage_pb2.TransactResponse)
+    assert answer.served.first_key == "a"
+    assert cluster.values() == [b"2"] * 3
+
+
+@pytest.mark.parametrize("decided", [False, True])
+def test_locks_and_decisions_survive_snapshots_and_restarts(decided: bool) -> None:
+    """Nobody hears that the keys are locked, or nobody what was decided."""
+    lost = Transaction.STEP_COMMIT if decided else Transaction.STEP_PREPARED
+    settings = replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0)
+    cluster = Accounts(settings)
+    cluster.hears_step = lambda _, step: step.step != lost
+    assert (cluster.ask("n1", change(b"2")) is not None) is decided
+    for name, key in (("n1", "b"), ("n2", "o"), ("n2", "v")):
+        cluster.write(name, key, b"1", 30)
+    cluster.run(SECOND)
+    for node in cluster.names:
+        cluster.start(node)
+    cluster.hears_step = lambda *_: True
+    cluster.run(3 * SECOND)
+    assert cluster.values(cluster.leads("")[0]) == [b"2" if decided else b"1"] * 3
+
+
+def test_a_transaction_that_is_sent_again_takes_effect_once() -> None:
+    cluster = Accounts()
+    first = cluster.ask("n1", change(b"2"))
+    cluster.ask("n1", change(b"1", expected=b"2", client="d"))
+    assert cluster.ask("n1", change(b"2")) == first
+    assert cluster.values() == [b"1"] * 3
+
+
+def test_a_leader_that_has_never_heard_of_the_next_range_asks_all() -> None:
+    """It joined after the split, and is not to hold it. It took the key for its own, for ever."""
+    settings = replace(STILL, replicas=3, snapshot_entries=5, snapshot_trailing_entries=0)
+    cluster = ShardedCluster(settings, spares=1)
+    cluster.elect("n1")
+    cluster.divide("n1", "m")
+    cluster.run(SECOND)
+    for number in range(1, 11):
+        cluster.write("n1", "a", b"1", number)
+    cluster.run(SECOND)  # the split is in a snapshot by now
+    add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
+    cluster.submit("n1", add, timeout_ns=5 * SECOND)
+    cluster.run(2 * SECOND)
+    cluster.move("", "n4")
+    assert [group.name for group in cluster.cores["n4"].groups] == [""]
+    request = storage_pb2.TransactRequest()
+    request.write_id.client_id, request.write_id.sequence = "d", 1
+    for key in ("a", "n"):
+        request.writes.add(key=key, value=b"2")
+    for body in (request, storage_pb2.TransactRequest(reads=["n", "a"])):
+        number = cluster.submit("n4", body, timeout_ns=5 * SECOND)
+        cluster.run(SECOND)
+        answer = cluster.replies[number]
+        assert isinstance(answer, storage_pb2.TransactResponse)
+    assert [each.versions[0].value for each in answer.reads] == [b"2", b"2"]

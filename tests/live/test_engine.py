@@ -1,0 +1,504 @@
+"""``replication live``: what a page is told, and who may ask."""
+
+import gc
+import json
+import os
+import shutil
+import subprocess
+import sys
+import time
+from collections.abc import Iterator
+from hashlib import blake2b
+from itertools import pairwise
+from pathlib import Path
+from threading import Thread
+from typing import Any, ClassVar
+from urllib.error import HTTPError
+from urllib.request import Request, urlopen
+from weakref import ref
+
+import pytest
+from click.testing import CliRunner
+
+from replication.backends.registry import backend_path, load_backend
+from replication.cli.live import live_command
+from replication.cluster.detached import Detached, down, up
+from replication.cluster.launcher import ClusterSpec
+from replication.errors import ConfigError
+from replication.live.engine import Engine
+from replication.live.library import Installed, Library, Packed, pack
+from replication.live.observations import VALUES
+from replication.live.real import RealShow, choose
+from replication.live.server import Server
+from replication.live.simulation import LATE_NS, Show
+from replication.live.site import LOCK, PYODIDE, export
+from replication.plan.model import BackendChoice
+from replication.protocol import Family
+from replication.simulation.node import VirtualNode
+from tests.support.paths import ROOT
+
+MS = 1_000_000
+SIDES = ("leader", "leaderless")
+
+
+INSTALLED = Installed()
+
+
+class Page:
+    """Asks as a page does, and keeps what it is told."""
+
+    engines: ClassVar[list[Engine]] = []
+
+    def __init__(self, library: Library = INSTALLED, **what: Any) -> None:
+        self.engine = Engine(library)
+        self.engines.append(self.engine)
+        self.facts: dict[str, list[dict[str, Any]]] = {side: [] for side in SIDES}
+        self.log = what.get("log", [])
+        self.opened = self.ask({"open": what})
+
+    def ask(self, question: dict[str, Any]) -> dict[str, Any]:
+        answer = self.engine.answer(question)
+        for side, facts in answer.get("sides", {}).items():
+            self.facts[side] += facts
+        return answer
+
+    def run(self, ms: int) -> None:
+        for _ in range(0, ms, 100):
+            self.ask({"run": 100})
+
+    def do(self, *command: Any) -> dict[str, Any]:
+        answer = self.ask({"do": [*command]})
+        if "error" not in answer:
+            self.log.append([answer["now"], [*command]])
+        return answer
+
+    def leader(self) -> str:
+        roles = (each for each in self.facts["leader"] if each["f"] == "node")
+        return str([each["n"] for each in roles if each["role"] == "leader"][-1])
+
+    def told(self, side: str, fact: str, **fields: Any) -> list[dict[str, Any]]:
+        return [
+            each
+            for each in self.facts[side]
+            if each["f"] == fact and all(each[name] == value for name, value in fields.items())
+        ]
+
+
+@pytest.fixture(scope="module", autouse=True)
+def _closed() -> Iterator[None]:
+    yield
+    for engine in Page.engines:
+        engine.close()
+
+
+@pytest.fixture(scope="module")
+def broken() -> Page:
+    """The leader's node dies and comes back; then the network is cut and mended."""
+    page = Page(seed=1)
+    page.run(500)
+    node = page.leader()
+    page.do("kill", node)
+    page.run(1200)
+    page.do("start", node)
+    page.run(800)
+    page.do("cut", [["n1", "n2"], ["n3", "n4", "n5"]])
+    page.run(1500)
+    page.do("heal")
+    page.run(700)
+    return page
+
+
+def waits(page: Page, side: str) -> int:
+    """Return the longest time that no write was acknowledged."""
+    times = [each["t"] for each in page.told(side, "ended", what="write", outcome="ok")]
+    return max(later - earlier for earlier, later in pairwise(times))
+
+
+def test_one_kill_stops_the_side_with_a_leader_and_not_the_other(broken: Page) -> None:
+    assert len({each["n"] for each in broken.told("leader", "event", kind="elected")}) >= 2
+    assert waits(broken, "leader") > waits(broken, "leaderless")
+
+
+def test_both_sides_of_a_cut_go_on_and_hold_two_values_of_one_cart(broken: Page) -> None:
+    held = broken.told("leaderless", "holds", key="cart")
+    assert max(len(each["values"]) for each in held) == 2
+    assert max(len(each["values"]) for each in broken.told("leader", "holds")) == 1
+
+
+def test_messages_have_an_arrival_unless_they_are_lost(broken: Page) -> None:
+    for side in SIDES:
+        sent = broken.told(side, "sent")
+        assert all(each["at"] is None or each["at"] >= each["t"] for each in sent)
+        assert any(each["at"] is None for each in sent)
+
+
+def test_a_link_holds_a_whole_lesson(broken: Page) -> None:
+    """The same seed and commands give the same facts, however time was asked for."""
+    again = Page(seed=1, log=broken.log, until=4700 * MS)
+    assert digest(again.facts) == digest(broken.facts)
+
+
+def test_money_adds_up_with_transactions_only() -> None:
+    page = Page(scenario="transfers", seed=1)
+    page.run(8000)
+    assert page.opened["keys"] == ["Ann", "Bob", "Eve", "Joe"]
+    sums = {side: {each["total"] for each in page.told(side, "money", there=400)} for side in SIDES}
+    assert sums["leader"] == {400}
+    assert len(sums["leaderless"]) > 5
+    # A node shows what is in the account, on both sides.
+    held = [each["values"] for side in SIDES for each in page.told(side, "holds", key="Ann")]
+    assert all(value.isdecimal() for values in held for value in values)
+
+
+def test_a_new_lesson_leaves_nothing_of_the_last_one() -> None:
+    page = Page(seed=1)
+    page.run(300)
+    page.do("cut", [["n1", "n2"], ["n3", "n4", "n5"]])
+    assert isinstance(page.engine._show, Show)
+    clusters = [ref(side) for side in page.engine._show.sides.values()]
+    page.ask({"open": {"seed": 2}})
+    gc.collect()
+    assert [cluster() for cluster in clusters] == [None, None]
+
+
+def digest(facts: Any) -> str:
+    return blake2b(json.dumps(facts, sort_keys=True).encode()).hexdigest()
+
+
+def test_the_past_can_be_done_differently(broken: Page) -> None:
+    fork = Page(seed=1, log=broken.log[:1], until=900 * MS)
+    assert fork.opened["now"] == 900 * MS
+    fork.do("pause", "n3")
+    fork.run(200)
+    assert fork.told("leader", "node", n="n3", role="paused")
+    before = [each for each in broken.facts["leader"] if each["t"] < 890 * MS]
+    assert [each for each in fork.facts["leader"] if each["t"] < 890 * MS] == before
+
+
+@pytest.mark.long
+def test_an_exported_page_plays_the_same_without_scenario_files(broken: Page) -> None:
+    packed = Packed.read(bytes(pack(INSTALLED)))
+    away = Page(packed, seed=1, log=broken.log[:1], until=900 * MS)
+    here = Page(seed=1, log=broken.log[:1], until=900 * MS)
+    assert digest(away.facts) == digest(here.facts)
+    other = Page(packed, set=["leaderless.dynamo.w=1", "cluster.leader=primary_backup"])
+    assert other.opened["systems"]["leader"] == "Primary-backup"
+    assert "cannot set that" in other.ask({"open": {"set": ["run.duration=1s"]}})["error"]
+    assert "expected" in other.ask({"open": {"set": ["leaderless.dynamo.w=9"]}})["error"]
+
+
+@pytest.fixture
+def pyodide(tmp_path: Path) -> str:
+    """A folder that looks like Pyodide: nothing runs in it here."""
+    folder = tmp_path / "pyodide"
+    folder.mkdir()
+    for name in (*PYODIDE, LOCK):
+        (folder / name).write_bytes(b"")
+    return str(folder)
+
+
+@pytest.mark.long
+def test_an_exported_site_begins_with_its_lesson(pyodide: str, tmp_path: Path) -> None:
+    chosen = ["--leaderless", "like:cassandra", "--seed", "4", "--set", "primary_backup.mode=sync"]
+    asked = ["async-loses-writes", *chosen, "--export", str(tmp_path / "site")]
+    done = CliRunner().invoke(live_command, [*asked, "--pyodide", pyodide])
+    assert done.exit_code == 0, done.output
+    index = (tmp_path / "site" / "index.html").read_text()
+    assert 'data-begin="scenario=async-loses-writes&amp;seed=4"' in index
+    packed = Packed.read((tmp_path / "site" / "plans.bin").read_bytes())
+    plan = packed.plan("async-loses-writes", ())
+    assert (plan.seed, plan.backends[Family.LEADERLESS].path) == (4, "like:cassandra")
+    assert plan.backends[Family.LEADER].settings.mode == "sync"
+
+
+def test_a_protocol_of_ones_own_needs_no_scenario(
+    pyodide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    shutil.copy(
+        ROOT / "tests" / "lab/solutions" / "05-quorums" / "solution.py", tmp_path / "own_quorum.py"
+    )
+    monkeypatch.syspath_prepend(tmp_path)
+    monkeypatch.setenv("PYTHONPATH", str(tmp_path))
+    page = Page(seed=1, set=["cluster.leaderless=own_quorum:backend"])
+    assert page.opened["systems"]["leaderless"] == "Quorum"
+    page.run(500)
+    assert page.told("leaderless", "ended", outcome="ok")
+    with pytest.raises(ConfigError, match="needs msgspec"):
+        export(tmp_path / "site", pyodide, "", ["cluster.leaderless=own_quorum:backend"])
+
+
+@pytest.mark.parametrize(
+    ("side", "title"), [(side, name) for side, of in INSTALLED.systems.items() for name in of]
+)
+def test_every_system_on_offer_plays(side: str, title: str) -> None:
+    page = Page(seed=1, set=INSTALLED.systems[side][title])
+    assert page.opened["systems"][side] in title or "Primary-backup" in title
+    page.run(300)
+    assert page.told(side, "ended", outcome="ok")
+
+
+def test_ranges_show_who_leads_them() -> None:
+    """Whoever dies, the others take over what it led."""
+    page = Page(seed=1, set=INSTALLED.systems["leader"]["Sharded Raft"])
+    assert not page.opened["one_leader"]
+
+    def led() -> dict[str, int]:
+        return {each["n"]: each["led"] for each in page.told("leader", "node")}
+
+    page.run(500)
+    assert sum(led().values()) == 4
+    dead = max(led(), key=lambda node: led()[node])
+    page.do("kill", dead)
+    page.run(2000)
+    assert led()[dead] == 0
+    assert sum(led().values()) == 4
+
+
+def test_a_lesson_has_its_sentences_and_its_faults() -> None:
+    page = Page(scenario="deleted-item-returns")
+    assert [at_ns for at_ns, *_ in page.opened["moments"]] == sorted(
+        at_ns for at_ns, *_ in page.opened["moments"]
+    )
+    page.run(6200)
+    assert page.told("leaderless", "event", kind="delete_undone")
+    assert page.told("leaderless", "event", kind="stale_read")
+    assert not page.told("leader", "event", kind="stale_read")
+
+
+def test_votes_timers_and_logs_can_be_seen() -> None:
+    """What an old leader could not commit is in its log, and goes when it is back."""
+    page = Page(scenario="old-leader-returns")
+    page.run(6000)
+    assert page.opened["moments"][0][3] == "log"
+
+    def log(node: str, before_ms: int) -> dict[str, Any]:
+        return [each for each in page.told("leader", "log", n=node) if each["t"] < before_ms * MS][
+            -1
+        ]
+
+    minority, majority = sorted(page.told("leader", "fault")[0]["sides"], key=len)
+    old, new = log(minority[0], 4000), log(majority[0], 4000)
+    alone = {(index, term) for index, term, _ in old["entries"] if index > old["commit"]}
+    assert alone
+    assert not alone & {(index, term) for index, term, _ in new["entries"]}
+    assert new["vote"] in majority
+    assert not alone & {(index, term) for index, term, _ in log(minority[0], 6000)["entries"]}
+    assert page.told("leader", "timer", n=minority[0])
+    assert not page.told("leaderless", "log")
+
+
+def test_a_message_can_be_dropped_or_delayed() -> None:
+    """Time forks before it was sent. All that came earlier stays as it was."""
+    before = Page(seed=1, until=1000 * MS)
+    sent = before.told("leader", "sent", carries=True)
+    one = next(each for each in sent if each["t"] > 300 * MS and each["at"])
+    at_ns = one["t"] - 20 * MS
+    for command, at in (("drop", None), ("delay", one["at"] + LATE_NS)):
+        fork = Page(seed=1, until=1000 * MS, log=[[at_ns, [command, "leader", one["number"]]]])
+        assert fork.told("leader", "sent", number=one["number"]) == [{**one, "at": at}]
+        early = [each for each in fork.facts["leader"] if each["t"] < one["t"]]
+        assert early == [each for each in before.facts["leader"] if each["t"] < one["t"]]
+        assert digest(fork.facts["leader"]) != digest(before.facts["leader"])
+        assert digest(fork.facts["leaderless"]) == digest(before.facts["leaderless"])
+
+
+def test_a_message_that_others_get_too_is_dropped_on_its_own_way(
+    monkeypatch: pytest.MonkeyPatch,
+) -> None:
+    """A leader sends one object to several followers."""
+    arrived: list[tuple[int, str, str]] = []
+    take_frame = VirtualNode.take_frame
+
+    def noted(node: VirtualNode, frame: Any) -> None:
+        arrived.append((node.timeline.now_ns, frame[0], node.name))
+        take_frame(node, frame)
+
+    monkeypatch.setattr(VirtualNode, "take_frame", noted)
+    before = Page(seed=1, until=400 * MS)
+    expected = [*arrived]
+    *_, first, last = before.told("leader", "sent", what="append_entries", carries=True)
+    assert (first["source"], first["at"] < last["at"]) == (last["source"], True)
+    arrived.clear()
+    drop = ["drop", "leader", last["number"]]
+    Page(seed=1, until=400 * MS, log=[[last["t"] - 20 * MS, drop]])
+    gone = {*expected} - {*arrived}
+    assert {to for _, source, to in gone if source == last["source"]} == {last["to"]}
+
+
+def test_a_dead_node_of_a_lesson_can_be_started_by_hand() -> None:
+    page = Page(scenario="leader-crash")
+    page.run(2700)
+    node = page.told("leader", "fault")[0]["nodes"][0]
+    assert "error" not in page.do("start", node)
+    page.run(700)
+    assert page.told("leader", "healed")
+
+
+@pytest.mark.parametrize(
+    ("question", "words"),
+    [
+        ({"do": ["kill", "n9"]}, "there is no n9"),
+        ({"do": ["start", "n1"]}, "n1 runs"),
+        ({"do": ["cut", [["n1"], ["n1"]]]}, "no command"),
+        ({"do": ["dance"]}, "no command"),
+        ({"run": "soon"}, "not there"),
+        ({"open": {"scenario": "leader-crush"}}, "leader-crash"),
+        ({"open": {"set": ["w=9"]}}, "w"),
+    ],
+)
+def test_what_makes_no_sense_is_refused_in_a_sentence(question: Any, words: str) -> None:
+    assert words in Page(seed=1).ask(question)["error"]
+
+
+@pytest.fixture
+def server() -> Iterator[Server]:
+    with Server() as server:
+        thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
+        thread.start()
+        yield server
+        server.shutdown()
+        thread.join()
+
+
+def fetch(server: Server, path: str, body: bytes | None = None, **headers: str) -> bytes:
+    names = {name.replace("_", "-"): value for name, value in headers.items()}
+    with urlopen(Request(server.origin + path, body, names), timeout=60) as reply:
+        return bytes(reply.read())
+
+
+def test_the_server_has_the_page_and_its_engine(server: Server) -> None:
+    assert b"Leader or leaderless" in fetch(server, "")
+    assert b"export" in fetch(server, "state.js")
+    asked = b'{"open": {"seed": 3}}'
+    opened = json.loads(fetch(server, "engine", asked, X_Page="one", X_Key=server.key))
+    assert opened["systems"] == {"leader": "Raft", "leaderless": "Dynamo"}
+
+
+@pytest.mark.parametrize(
+    ("path", "body", "headers", "status"),
+    [
+        ("", None, {"Host": "evil.example"}, 403),
+        ("engine", b"{}", {"Origin": "http://evil.example"}, 403),
+        ("engine", b'{"open": {}}', {"X-Key": "guessed"}, 403),
+        ("engine", b'{"open": {}}', {"X-Key": "\xfc"}, 403),
+        ("../server.py", None, {}, 404),
+        ("engine", b"{", {}, 400),
+    ],
+)
+def test_strangers_and_nonsense_are_refused(
+    server: Server, path: str, body: bytes | None, headers: dict[str, str], status: int
+) -> None:
+    with pytest.raises(HTTPError) as refused:
+        fetch(server, path, body, **{"X-Key": server.key, **headers})
+    assert refused.value.code == status
+    refused.value.close()
+
+
+def test_another_account_gets_no_key(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
+    """The kernel says whose a connection is, and here it is that of somebody else."""
+    with urlopen(server.origin, timeout=60) as page:
+        assert page.url == server.address, "our own browser is given the address with the key"
+    monkeypatch.setattr("replication.live.server.geteuid", lambda: os.geteuid() + 1)
+    with pytest.raises(HTTPError) as refused:
+        fetch(server, "")
+    with refused.value as reply:
+        assert (reply.code, server.key.encode() in reply.read()) == (403, False)
+    assert b"Leader or leaderless" in fetch(server, f"?key={server.key}")
+
+
+def test_the_arguments_of_the_browser_hold_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
+    opened: list[str] = []
+    monkeypatch.setattr("webbrowser.open", opened.append)
+    monkeypatch.setattr(Server, "serve_forever", lambda server: opened.append(server.key))
+    printed = CliRunner().invoke(live_command, ["leader-crash", "--seed", "3"]).output
+    address, key = opened
+    assert key in printed
+    assert key not in address
+    assert address.endswith("/#scenario=leader-crash&seed=3")
+
+
+def test_a_show_needs_neither_numpy_nor_grpc() -> None:
+    """What plays a plan also runs in a browser."""
+    code = """
+import sys
+import replication.live.engine, leader.raft, leaderless.dynamo
+heavy = {"grpc", "msgspec", "numpy", "pydantic", "multiprocessing", "uvloop"} & {*sys.modules}
+assert not heavy, heavy
+"""
+    done = subprocess.run([sys.executable, "-c", code], cwd=ROOT, capture_output=True, text=True)
+    assert done.returncode == 0, done.stderr
+
+
+@pytest.fixture(scope="module")
+def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Detached]]:
+    root = tmp_path_factory.mktemp("up")
+    states: list[Detached] = []
+    try:
+        for name, family in (("raft", Family.LEADER), ("dynamo", Family.LEADERLESS)):
+            choice = BackendChoice(name, backend_path(name), load_backend(name).settings_type())
+            spec = ClusterSpec(("n1", "n2", "n3"), choice, family, root / name)
+            states.append(up(name, spec))
+        yield states
+    finally:
+        for state in states:
+            down(state)
+
+
+class RealPage(Page):
+    """Real time passes by itself, so one waits for what is to happen."""
+
+    def __init__(self, states: list[Detached]) -> None:
+        self.engine = Engine(INSTALLED, lambda: RealShow(states))
+        self.facts = {side: [] for side in SIDES}
+        self.log = []
+        self.opened = self.ask({"open": {}})
+
+    def wait_for(self, side: str, fact: str, **fields: Any) -> dict[str, Any]:
+        """Return the first such fact that has not been waited for."""
+        deadline = time.monotonic() + 60
+        while not (found := self.told(side, fact, **fields)):
+            assert self.ask({"run": 0})["problem"] == ""
+            assert time.monotonic() < deadline, f"{side}: no {fact} with {fields}"
+            time.sleep(0.05)
+        self.facts[side] = self.facts[side][self.facts[side].index(found[0]) + 1 :]
+        return found[0]
+
+
+@pytest.mark.long
+@pytest.mark.processes
+def test_real_clusters_are_shown_and_struck_by_the_same_commands(clusters: list[Detached]) -> None:
+    page = RealPage(clusters)
+    try:
+        assert page.opened["real"]
+        leader = page.wait_for("leader", "node", role="leader")["n"]
+        for side in SIDES:
+            assert page.wait_for(side, "ended", what="write", outcome="ok")
+            assert page.wait_for(side, "holds", key="cart")["values"][0] in VALUES
+        page.do("kill", leader)
+        assert page.wait_for("leader", "event", kind="elected")["n"] != leader
+        page.wait_for("leaderless", "fault", kind="kill", nodes=[leader])
+        page.do("start", leader)
+        page.wait_for("leaderless", "node", n=leader, role="replica")
+        page.wait_for("leader", "healed")
+        page.do("cut", [["n1"], ["n2", "n3"]])
+        for side in SIDES:
+            assert page.wait_for(side, "fault", kind="partition")["sides"] == [["n1"], ["n2", "n3"]]
+        page.do("heal")
+        for side in SIDES:
+            page.wait_for(side, "healed")
+        assert "no command" in page.do("clock", "n1")["error"]
+    finally:
+        page.engine.close()
+
+
+def test_what_is_not_up_cannot_be_shown() -> None:
+    with pytest.raises(ConfigError) as refused:
+        choose([], {Family.LEADER: None, Family.LEADERLESS: None})
+    assert [each.split("; ")[1] for each in refused.value.problems] == [
+        "start one: replication up raft",
+        "start one: replication up dynamo",
+    ]
+
+
+def test_a_page_that_was_replaced_is_told_so(server: Server) -> None:
+    assert "Reload" in server.answer("old", {"run": 20})["error"]

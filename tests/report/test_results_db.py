@@ -1,0 +1,292 @@
+"""results.db: rows, views, imports again and at the same time."""
+
+import sqlite3
+import threading
+from contextlib import closing
+from dataclasses import replace
+from pathlib import Path
+
+import pytest
+
+from replication.analysis.analyse import analyse
+from replication.analysis.findings import RunFindings, Rung, Verdict
+from replication.analysis.records.data import AppearedWrite, StaleRead
+from replication.analysis.records.service import (
+    Gossip,
+    Handoff,
+    LeasePeriod,
+    MemberChange,
+    PartitionSide,
+    Percentiles,
+    Region,
+    SnapshotInstall,
+    SplitBrain,
+    Spread,
+    StandbyNote,
+)
+from replication.errors import ConfigError
+from replication.plan.metrics import MEASURES
+from replication.report import results_db
+from replication.report.results_db import SCHEMA_VERSION
+from tests.support import diagrams_sample
+from tests.support import findings_sample as sample
+from tests.support.histories import Script
+
+RUN = "20261123T215503Z-leader-crash-7"
+
+
+def query(path: Path, sql: str, *values: object) -> list[sqlite3.Row]:
+    with closing(sqlite3.connect(path)) as connection:
+        connection.row_factory = sqlite3.Row
+        return list(connection.execute(sql, values))
+
+
+def names(path: Path, kind: str) -> list[str]:
+    return [row["name"] for row in query(path, "SELECT name FROM sqlite_master WHERE type=?", kind)]
+
+
+def dump(path: Path) -> dict[str, list[str]]:
+    return {
+        table: sorted(str(tuple(row)) for row in query(path, f'SELECT * FROM "{table}"'))
+        for table in names(path, "table")
+    }
+
+
+@pytest.fixture
+def path(tmp_path: Path) -> Path:
+    return tmp_path / "results.db"
+
+
+def with_everything() -> RunFindings:
+    """A run in which whatever can happen on a side happened."""
+    run = sample.leader_crash()
+    leader, leaderless = run.sides.values()
+    origin_ns = leader.load_start_ns
+    before, during = Percentiles(count=900, p99_ms=4.0), Percentiles(count=40, p99_ms=9.5)
+    leader.failovers[0].by_side.append(PartitionSide("n1 and c1", 3, 4))
+    leader.split_brains.append(
+        SplitBrain("n1", 1, "n2", 2, origin_ns, origin_ns + 2_000_000, 7, 9, 1, ["c1:4"])
+    )
+    leader.standbys.append(StandbyNote("n1", 5, "n2 lags behind"))
+    leader.leases.append(LeasePeriod("n2", 2, origin_ns + 5_000_000))
+    leader.snapshots.append(SnapshotInstall(0, 9, 9, during, before, "n3", "n2", 40, 1000, 1200))
+    leaderless.handoffs.append(Handoff(0, 9, 9, during, before, "n3", 30, 3000, 2, {"cap": 4}, 4))
+    leaderless.member_changes.append(MemberChange(0, 9, 9, during, before, "n6 joined", 12, 3000))
+    leaderless.regions.append(Region("us-east", 2, during, before))
+    leaderless.gossip = Gossip(5, 10_000_000, 40, 1, 2.5, 4, 2.38, 1.05, 2.32)
+    leaderless.gossip.spreads.append(Spread("n3", 2, 0, 4, 4))
+    leaderless.ladder.rungs.append(Rung("causal", "Causal", Verdict.VALID))
+    leaderless.staleness.worst.append(StaleRead(7, "c1", "k", "n1", 9, 3, ["c2:1"]))
+    leaderless.conflicts.appeared.append(AppearedWrite("c1:9", "k", "fail", None, 4, 8))
+    return run
+
+
+def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) -> None:
+    results_db.import_run(path, RUN, with_everything())
+    results_db.import_run(path, "writers", sample.split_writers("lww"))
+    results_db.import_run(path, "keys", diagrams_sample.conflicting_key())
+    script = Script()
+    script.fault("kill", ["n1"], 300, 600)
+    script.write("c1", "k", 400, 401)
+    results_db.import_run(
+        path,
+        "windows",
+        replace(with_everything(), sides={"leader": analyse(script.history)}, expectations=[]),
+    )
+    results_db.import_run(path, "quorums", diagrams_sample.partial_quorums())
+    tables = names(path, "table")
+    assert {"findings", "findings_witnesses", "failovers_steps", "conflicts_vanished"} < {*tables}
+    for name in (*tables, *names(path, "view")):
+        assert query(path, f'SELECT count(*) AS n FROM "{name}"')[0]["n"] > 0, name
+    for table in tables:
+        keys = "run" if table == "runs" else "run, side"
+        assert not query(path, f"SELECT {keys} FROM {table} EXCEPT SELECT {keys} FROM sides")
+
+
+def test_a_side_has_a_row_for_each_of_its_measures(path: Path) -> None:
+    results_db.import_run(path, RUN, with_everything())
+    rows = query(path, "SELECT * FROM measures WHERE run = ? AND side = 'leader'", RUN)
+    found = {row["name"]: row for row in rows}
+    assert found.keys() < {each.name for each in MEASURES}
+    outage = found["write-outage"]
+    assert (outage["value"], outage["unit"]) == (347, "ms")
+    assert outage["label"] == "longest write outage"
+    assert (found["messages"]["value"], found["messages"]["unit"]) == (3.12, "number")
+    assert "gossip-nodes" not in found
+
+
+def test_two_leaders_leases_and_what_caught_up_have_tables(path: Path) -> None:
+    results_db.import_run(path, RUN, with_everything())
+    (both,) = query(path, "SELECT * FROM split_brains")
+    assert (both["old"], both["new"], both["lost"]) == ("n1", "n2", '["c1:4"]')
+    assert both["end_ns"] - both["start_ns"] == 2_000_000
+    (lease,) = query(path, "SELECT * FROM leases JOIN sides USING (run, side)")
+    assert (lease["node"], lease["end_ns"]) == ("n2", None)
+    assert lease["start_ns"] - lease["load_start_ns"] == 5_000_000
+    (snapshot,) = query(path, "SELECT * FROM snapshots")
+    assert (snapshot["log_index"], snapshot["bytes"], snapshot["bytes_sent"]) == (40, 1000, 1200)
+    assert snapshot["during_p99_ms"] == 9.5
+    (change,) = query(path, "SELECT * FROM member_changes")
+    assert (change["words"], change["keys"], change["during_count"]) == ("n6 joined", 12, 40)
+    (handoff,) = query(path, "SELECT * FROM handoffs")
+    assert (handoff["hints"], handoff["refused"]) == (30, '{"cap": 4}')
+    assert handoff["before_p99_ms"] == 4.0
+
+
+def test_what_a_record_lists_is_joined_by_its_first_column(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.leader_crash())
+    steps = query(
+        path,
+        """SELECT name, after_fault_ns / 1000000 AS ms, failovers.words
+           FROM failovers JOIN failovers_steps USING (run, side, fault) WHERE side = 'leader'""",
+    )
+    assert {row["name"]: row["ms"] for row in steps} == {
+        "detected": 171, "elected": 198, "first acknowledged write": 347, "back to 95 %": 600,
+    }  # fmt: skip
+    assert {row["words"] for row in steps} == {"kill the leader (n3)"}
+
+
+def test_a_database_of_an_older_schema_keeps_its_tables_under_other_names(path: Path) -> None:
+    with closing(sqlite3.connect(path)) as connection:
+        connection.executescript(
+            """CREATE TABLE runs (id TEXT PRIMARY KEY, verdict TEXT);
+               CREATE TABLE sides (id TEXT PRIMARY KEY, run TEXT REFERENCES runs (id));
+               CREATE VIEW comparison AS SELECT verdict FROM sides JOIN runs ON runs.id = sides.run;
+               CREATE VIEW mine AS SELECT verdict FROM comparison;
+               INSERT INTO runs VALUES ('old', 'violated');
+               PRAGMA user_version = 5;"""
+        )
+    assert results_db.verdicts(path) == {}
+    results_db.import_run(path, RUN, with_everything())
+    assert query(path, "PRAGMA user_version")[0][0] == SCHEMA_VERSION
+    assert results_db.verdicts(path) == {RUN: "valid"}
+    assert [*query(path, "SELECT * FROM runs_of_schema_5")[0]] == ["old", "violated"]
+    assert len(query(path, "SELECT * FROM mine")) == 2
+
+
+def test_a_field_that_came_later_gets_its_column(path: Path) -> None:
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute("CREATE TABLE handoffs (run TEXT, side TEXT, lost_meaning TEXT)")
+        connection.execute("INSERT INTO handoffs VALUES ('other', 'leaderless', 'kept')")
+        connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
+        connection.commit()
+    results_db.import_run(path, RUN, with_everything())
+    rows = query(path, "SELECT hints, lost_meaning FROM handoffs ORDER BY hints")
+    assert [tuple(row) for row in rows] == [(None, "kept"), (30, None)]
+
+
+def test_the_failover_view_splits_the_gap(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.leader_crash())
+    leader, leaderless = query(path, "SELECT * FROM failover_report ORDER BY side")
+    assert leader["started"] == "2026-11-23 21:55:03"
+    assert leader["detected_ms"] == 171
+    assert leader["elected_ms"] == 198
+    assert leader["first_write_ms"] == leader["failover_write_outage_ms"] == 347
+    assert leaderless["elected_ms"] is None
+    assert leaderless["failover_write_outage_ms"] == 9
+
+
+def test_the_prediction_stands_beside_what_was_measured(path: Path) -> None:
+    results_db.import_run(path, RUN, diagrams_sample.leader_crash())
+    leader, leaderless = query(path, "SELECT * FROM failover_report ORDER BY side")
+    assert leader["predicted_detection_ms"] == 335
+    assert leaderless["predicted_detection_ms"] is None
+    leader, leaderless = query(path, "SELECT * FROM failovers ORDER BY side")
+    low_ns, high_ns = leader["prediction_detected_low_ns"], leader["prediction_detected_high_ns"]
+    assert (low_ns, high_ns) == (270_000_000, 435_000_000)
+    assert leader["prediction_elected_ns"] == 354_000_000
+    assert (leader["pre_votes"], leader["split_votes"], leader["handed_over"]) == (1, 0, 0)
+    assert leaderless["prediction_detected_ns"] is None
+
+
+def test_the_other_views_compare_conflicts_and_costs(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.split_writers("lww"))
+    rows = {row["side"]: row for row in query(path, "SELECT * FROM conflict_report")}
+    assert rows["leaderless"]["vanished_writes"] == 38
+    rows = {row["side"]: row for row in query(path, "SELECT * FROM comparison")}
+    assert rows["leaderless"]["converged_ms"] is None
+    assert rows["leader"]["side_verdict"] == "valid"
+    assert rows["leaderless"]["side_verdict"] == "violated"
+    assert rows["leader"]["write_p99_ms"] > rows["leaderless"]["write_p99_ms"]
+    assert rows["leader"]["messages"] < rows["leaderless"]["messages"]
+
+
+def test_importing_again_changes_nothing(path: Path) -> None:
+    results_db.import_run(path, "other", sample.split_writers())
+    results_db.import_run(path, RUN, sample.leader_crash())
+    before = dump(path)
+    results_db.import_run(path, RUN, sample.leader_crash())
+    assert dump(path) == before
+
+
+def test_importing_again_replaces_what_has_gone(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.split_writers("lww"))
+    assert query(path, "SELECT * FROM conflicts_vanished")
+    results_db.import_run(path, RUN, sample.leader_crash())
+    assert query(path, "SELECT * FROM conflicts_vanished") == []
+    assert results_db.verdicts(path) == {RUN: "valid"}
+
+
+def test_runs_that_end_at_the_same_time_are_all_kept(path: Path) -> None:
+    run = sample.nothing_measured()
+    ready = threading.Barrier(6)
+    failures: list[BaseException] = []
+
+    def write(name: str) -> None:
+        ready.wait()
+        try:
+            results_db.import_run(path, name, run)
+        except BaseException as error:
+            failures.append(error)
+
+    threads = [threading.Thread(target=write, args=(f"run-{number}",)) for number in range(6)]
+    for thread in threads:
+        thread.start()
+    for thread in threads:
+        thread.join()
+    assert failures == []
+    assert sorted(results_db.verdicts(path)) == [f"run-{number}" for number in range(6)]
+
+
+def test_an_import_that_fails_leaves_the_old_rows(
+    path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    results_db.import_run(path, RUN, sample.leader_crash())
+    before = dump(path)
+    broken = sample.leader_crash()
+    broken.sides["leader"].throughput_per_s = object()  # type: ignore[assignment]
+    with pytest.raises(sqlite3.Error):
+        results_db.import_run(path, RUN, broken)
+    assert dump(path) == before
+
+
+def test_a_database_of_a_newer_version_is_left_alone(path: Path) -> None:
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION + 1}")
+    with pytest.raises(ConfigError, match=r"upgrade, or move the file away"):
+        results_db.import_run(path, RUN, sample.nothing_measured())
+    assert query(path, "SELECT * FROM sqlite_master") == []
+
+
+def test_a_file_that_is_no_database_is_refused_in_one_line(path: Path) -> None:
+    path.write_bytes(b"not a database, and longer than a page header would be" * 50)
+    with pytest.raises(ConfigError, match=r"results\.db: .*not a database"):
+        results_db.import_run(path, RUN, sample.nothing_measured())
+    assert results_db.verdicts(path) == {}
+
+
+def test_a_damaged_file_is_put_aside_and_a_new_one_begun(path: Path) -> None:
+    results_db.import_run(path, "old", sample.leader_crash())
+    with closing(sqlite3.connect(path)) as connection:
+        connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")
+    data = path.read_bytes()
+    path.write_bytes(data[:4096] + b"\xff" * (len(data) - 4096))
+    results_db.import_run(path, RUN, sample.leader_crash())
+    assert list(results_db.verdicts(path)) == [RUN]
+    assert path.with_name("results.db.damaged").stat().st_size == len(data)
+
+
+def test_hostile_values_are_stored_as_they_are(path: Path) -> None:
+    results_db.import_run(path, RUN, sample.hostile())
+    (row,) = query(path, "SELECT DISTINCT key FROM conflicts_vanished")
+    assert row["key"] == sample.HOSTILE.replace("\ud800", "\\ud800")

@@ -1,0 +1,326 @@
+"""What a run writes down: link faults and their evidence, convergence, counters, events."""
+
+import asyncio
+import json
+from collections import Counter
+from collections.abc import Iterable, Mapping, Sequence
+from pathlib import Path
+from types import SimpleNamespace
+from typing import Any
+
+import pytest
+
+from replication.cluster.control import ControlFailed
+from replication.cluster.links import LinkFaults
+from replication.cluster.processes import Ledger, measure_fdatasync, read_events, read_probes
+from replication.plan.model import LinkRule
+from replication.runner.convergence import replica_contents, sample, settle
+from replication.runner.faults import Course, Links
+from replication.runner.operator import Operator
+from replication.system import Evidence, Link
+from replication.v1 import control_pb2, event_pb2, peer_pb2, storage_pb2
+
+NODES = ("n1", "n2", "n3")
+
+
+class FakeSystem:
+    """Remembers the link rules in force, and counts as it is told to."""
+
+    def __init__(self) -> None:
+        self.rules: list[LinkRule] = []
+        self.said: list[Evidence] = []
+        self.counts: Counter[tuple[str, str, str]] = Counter()
+
+    async def set_links(self, rules: list[LinkRule]) -> list[Evidence]:
+        self.rules = rules
+        return self.said
+
+    async def struck(self, verb: str, links: list[Link]) -> dict[Link, int]:
+        return {link: self.counts[verb, *link] for link in links}
+
+
+async def strike(links: Links, number: int, *rules: LinkRule) -> tuple[Course, list[Evidence]]:
+    """Put a fault in force; return what heals it, and where the evidence will be."""
+    evidence: list[Evidence] = []
+    course = links.strike(number, rules, lambda *seen: evidence.extend(seen))
+    await anext(course)
+    return course, evidence
+
+
+def test_healing_one_fault_leaves_the_others_in_force() -> None:
+    cut = (LinkRule("n1", "n2", loss=1.0), LinkRule("c1", "n2", loss=1.0))
+    slow = (LinkRule("n1", "n3", delay_ns=5), LinkRule("n3", "n1", delay_ns=5))
+
+    async def work() -> list[Evidence]:
+        system: Any = FakeSystem()
+        links = Links(system, ["c1"])
+        first, cut_off = await strike(links, 1, *cut)
+        second, delayed = await strike(links, 2, *slow)
+        assert system.rules == [*cut, *slow]
+        system.counts += Counter({("dropped", "n1", "n2"): 9, ("dropped", "c1", "n2"): 1})
+        system.counts += Counter({("delayed", "n1", "n3"): 40})
+        assert await anext(first, None) is None
+        assert system.rules == [*slow]
+        assert await anext(second, None) is None
+        assert system.rules == []
+        return [*cut_off, *delayed]
+
+    assert asyncio.run(work()) == [
+        Evidence(
+            "9 messages between nodes and 1 between clients and nodes dropped on 2 of 2 links "
+            "(n1 to n2 9, c1 to n2 1)",
+            True,
+        ),
+        Evidence("40 messages between nodes delayed on 1 of 2 links (n1 to n3 40)", True),
+    ]
+
+
+def test_a_fault_that_met_no_message_is_no_evidence() -> None:
+    async def work() -> list[Evidence]:
+        system: Any = FakeSystem()
+        system.counts["dropped", "n1", "n2"] = 100  # by an earlier fault
+        course, evidence = await strike(Links(system, []), 1, LinkRule("n1", "n2", loss=1.0))
+        await anext(course, None)
+        return evidence
+
+    assert asyncio.run(work()) == [Evidence("no message was dropped on 1 links", False)]
+
+
+class FakeControl:
+    """Three nodes that remember their link faults."""
+
+    def __init__(self) -> None:
+        self.faults: dict[str, list[event_pb2.LinkFault]] = {node: [] for node in NODES}
+        self.calls: list[str] = []
+
+    async def ask(self, node: str, request: control_pb2.SetLinkFaultsRequest) -> None:
+        self.calls.append(node)
+        self.faults[node] = list(request.faults)
+
+
+class FakeCluster:
+    """As much of a cluster as link faults need."""
+
+    def __init__(self) -> None:
+        self.control = FakeControl()
+        self.spec = SimpleNamespace(everybody=NODES)
+        self.down: set[str] = set()
+
+    def is_up(self, node: str) -> bool:
+        return node not in self.down
+
+
+def link_faults(cluster: FakeCluster) -> LinkFaults:
+    fake: Any = cluster
+    return LinkFaults(fake)
+
+
+def told(cluster: FakeCluster, node: str) -> set[tuple[str, bool, float]]:
+    return {(each.peer, each.inbound, each.loss) for each in cluster.control.faults[node]}
+
+
+def test_a_cut_is_enforced_at_both_ends_and_partial_loss_at_its_source() -> None:
+    cluster = FakeCluster()
+    rules = [
+        *(LinkRule("n1", "n2", loss=1.0), LinkRule("c1", "n2", loss=1.0)),
+        LinkRule("n3", "n2", loss=0.5),
+    ]
+    asyncio.run(link_faults(cluster).set_rules(rules))
+    assert told(cluster, "n1") == {("n2", False, 1.0)}
+    assert told(cluster, "n2") == {("n1", True, 1.0)}, "half of the rest is lost once, not twice"
+    assert told(cluster, "n3") == {("n2", False, 0.5)}
+
+
+def test_nodes_that_were_away_learn_what_they_have_missed() -> None:
+    cluster = FakeCluster()
+    links = link_faults(cluster)
+
+    async def work() -> None:
+        cluster.down = {"n1"}
+        await links.set_rules([LinkRule("n1", "n2", loss=1.0)])
+        assert told(cluster, "n1") == set()
+        cluster.down = set()
+        await links.renew("n1", started=False)
+        assert told(cluster, "n1") == {("n2", False, 1.0)}
+        calls = len(cluster.control.calls)
+        await links.renew("n1", started=False)
+        assert len(cluster.control.calls) == calls, "it knows already"
+        await links.renew("n1", started=True)
+        assert len(cluster.control.calls) == calls + 1, "a new process knows nothing"
+        cluster.down = {"n1"}  # paused while the fault is healed
+        await links.set_rules([])
+        cluster.down = set()
+        await links.renew("n1", started=False)
+        assert told(cluster, "n1") == set()
+
+    asyncio.run(work())
+
+
+def versions(*sequences: int) -> list[storage_pb2.Version]:
+    return [
+        storage_pb2.Version(write_id=storage_pb2.WriteId(client_id="c1", sequence=each))
+        for each in sequences
+    ]
+
+
+def held(key: str, owners: str, *sequences: int) -> control_pb2.KeyContents:
+    return control_pb2.KeyContents(key=key, owners=owners.split(), versions=versions(*sequences))
+
+
+def test_replicas_are_equal_when_all_owners_hold_the_same_writes() -> None:
+    equal = sample(
+        {
+            "n1": [held("a", "n1 n2", 1, 2), held("b", "n2 n3", 9)],
+            "n2": [held("a", "n1 n2", 2, 1), held("b", "n2 n3", 3)],
+            "n3": [held("b", "n2 n3", 3)],
+        },
+        5,
+    )
+    assert (equal.time_ns, equal.keys, equal.differing) == (5, 2, []), "n1 does not own b"
+    missing = sample({"n1": [held("a", "n1 n2", 1)], "n2": [], "n3": []}, 5)
+    assert missing.differing == ["a"]
+    silent = sample({"n1": [held("a", "n1 n2", 1)], "n2": None, "n3": []}, 5)
+    assert (silent.differing, silent.unreachable) == (["a"], ["n2"])
+
+
+def test_what_a_stand_in_is_still_to_bring_is_waited_for() -> None:
+    """Seed 21000927 of storm: what one stand-in alone had acknowledged was not there yet."""
+    kept = held("a", "n1 n2", 2)
+    kept.stand_in = True
+    owners = {"n1": [held("a", "n1 n2", 1)], "n2": [held("a", "n1 n2", 1)]}
+    assert sample({**owners, "n3": [kept]}, 5).differing == ["a"]
+    assert sample({**owners, "n3": [kept]}, 5, absent_differ=False).differing == []
+    brought = {"n1": [held("a", "n1 n2", 1, 2)], "n2": [held("a", "n1 n2", 2, 1)]}
+    assert sample({**brought, "n3": [kept]}, 5).differing == []
+    own_and_kept = {**owners, "n2": [held("a", "n1 n2", 1), kept]}
+    assert sample(own_and_kept, 5).differing == ["a"], "n2 owns it since it stood in"
+    assert [each.owner for each in replica_contents({"n2": own_and_kept["n2"]})] == [True, False]
+
+
+def test_contents_name_owners_and_carry_no_values() -> None:
+    contents = replica_contents({"n1": [held("a", "n2", 4)], "n2": None})
+    (only,) = contents
+    assert (only.node, only.key, only.owner) == ("n1", "a", False)
+    assert [(each.write_id, each.value) for each in only.versions] == [("c1:4", None)]
+
+
+class Settling:
+    """Two nodes whose contents follow a script, on a clock that goes on by each look at it."""
+
+    def __init__(self, script: Iterable[Mapping[str, list[control_pb2.KeyContents]]]) -> None:
+        self.clock = self
+        self.script = iter(script)
+        self.now = 0
+        self.whole_at = 0  # when it serves in full
+
+    def now_ns(self) -> int:
+        return self.now
+
+    def is_up(self, _: object) -> bool:
+        return True
+
+    async def missing(self, _: object) -> str:
+        return "" if self.now >= self.whole_at else "nobody leads"
+
+    async def contents(self, node: str) -> list[control_pb2.KeyContents]:
+        if node == "n1":
+            self.held = next(self.script)
+            self.now += 1
+        return self.held[node]
+
+
+def settled_after(system: Any, limit_ns: int, left: Sequence[str] = ()) -> list[int]:
+    """Return how many keys differed in each sample."""
+    samples: list[Any] = []
+    operator = Operator(system, ["n1", "n2"], {})
+    operator.ran += left
+    asyncio.run(settle(system, operator, 1_000, limit_ns, samples))
+    return [len(each.differing) for each in samples]
+
+
+DIFFERENT = {"n1": [held("a", "n1 n2", 1)], "n2": []}
+EQUAL = {"n1": [held("a", "n1 n2", 1)], "n2": [held("a", "n1 n2", 1)]}
+
+
+def test_settling_ends_when_replicas_were_equal_twice_in_a_row() -> None:
+    script = [DIFFERENT, EQUAL, DIFFERENT, EQUAL, EQUAL, DIFFERENT]
+    assert settled_after(Settling(script), 100) == [1, 0, 1, 0, 0]
+    assert len(settled_after(Settling(script), 0)) == 1, "one sample is always taken"
+
+
+def test_settling_waits_for_what_a_node_that_left_has_to_hand_over() -> None:
+    kept = held("a", "n1 n2", 2)
+    kept.stand_in = True
+    handed_over = {node: [held("a", "n1 n2", 1, 2)] for node in ("n1", "n2", "n3")}
+    script = [{**EQUAL, "n3": [kept]}] * 3 + [handed_over] * 3
+    assert settled_after(Settling(script), 100, left=["n3"]) == [1, 1, 1, 0, 0]
+
+
+def test_the_time_to_settle_begins_when_the_cluster_serves() -> None:
+    system = Settling([EQUAL, EQUAL, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT])
+    system.whole_at = 4
+    assert settled_after(system, 2) == [0, 0, 1, 1, 1, 1]
+
+
+def test_counters_of_all_lives_of_a_node_are_added() -> None:
+    ledger = Ledger()
+
+    def seen(pid: int, count: int) -> dict[str, control_pb2.StatusResponse]:
+        link = control_pb2.LinkStatus(peer="n2", messages_sent=count, outbound_dropped=1)
+        host = control_pb2.HostStatus(pid=pid, cpu_seconds=0.5, links=[link], syncs=count)
+        status = control_pb2.NodeStatus(counters={"reads": count})
+        return {"n1": control_pb2.StatusResponse(status=status, host=host)}
+
+    ledger.note(seen(10, 3))
+    ledger.note(seen(10, 5))
+    ledger.note(seen(11, 2))
+    assert ledger.counters()["n1"]["reads"] == 7
+    assert ledger.counters()["n1"]["host.syncs"] == 7
+    assert ledger.cpu_seconds() == {"n1": 1.0}
+    assert (ledger.link_totals().messages, ledger.link_totals().dropped) == (7, 2)
+
+
+def test_events_of_all_nodes_are_put_on_the_clock_of_the_run(tmp_path: Path) -> None:
+    for node, moment in (("n1", 300), ("n2", 200)):
+        (tmp_path / node).mkdir()
+        line = json.dumps({"t": moment, "node": node, "event": "role_changed", "term": 3})
+        (tmp_path / node / "events.jsonl").write_text(line + '\n{"t": 4')  # cut short by a kill
+    events = read_events(tmp_path, NODES, 150)
+    assert [(each.time_ns, each.node, each.name) for each in events] == [
+        (50, "n2", "role_changed"),
+        (150, "n1", "role_changed"),
+    ]
+    assert events[0].fields == {"term": 3}
+
+
+def test_probes_are_read_from_the_nodes_that_answer() -> None:
+    probe = peer_pb2.Probe(taken_ns=7)
+
+    async def ask(node: str, _request: Any) -> control_pb2.ListProbesResponse:
+        if node != "n1":
+            raise ControlFailed(node, "ListProbes", _Refused())
+        return control_pb2.ListProbesResponse(probes=[probe])
+
+    control: Any = SimpleNamespace(ask=ask)
+    assert asyncio.run(read_probes(control, NODES)) == [probe]
+
+
+def test_the_disk_is_measured_and_left_clean(tmp_path: Path) -> None:
+    p50, p99 = measure_fdatasync(tmp_path)
+    assert 0 < p50 <= p99
+    assert not list(tmp_path.iterdir())
+
+
+def test_a_node_that_refuses_a_link_fault_is_not_overlooked() -> None:
+    cluster = FakeCluster()
+
+    async def refuse(node: str, _request: Any) -> None:
+        raise ControlFailed(node, "SetLinkFaults", _Refused())
+
+    cluster.control.ask = refuse  # type: ignore[method-assign]
+    with pytest.raises(ControlFailed, match="SetLinkFaults of n1"):
+        asyncio.run(link_faults(cluster).set_rules([LinkRule("n1", "n2", loss=1.0)]))
+
+
+class _Refused(Exception):
+    """Stands for a gRPC error without details."""

@@ -1,0 +1,64 @@
+"""Every shipped scenario with faults, against the same run without them.
+
+To keep this affordable it takes the first variant, which shows the damage where the others show a
+remedy, and at most 100 requests/s.
+"""
+
+import pytest
+
+from replication.analysis.metrics.control import effects, headline_metrics
+from replication.analysis.metrics.lookup import measure
+from replication.plan.load import load_scenario
+from replication.report import variants
+from tests.support.harness.shipped_runs import WITH_FAULTS, simulate
+
+RATE_MAX = 100
+NEED_THEIR_RATE = {"two-joins"}  # its anomaly is rare
+# Their headline equals that of the control: the fault is tolerated, or the anomaly needs none.
+NO_EFFECT = {
+    *("add-and-remove-node", "crash-loop", "follower-crash", "lagging-follower", "late-answers"),
+    *(
+        "leave-with-hints",
+        "mixed-cas",
+        "one-after-another",
+        "power-cut",
+        "raftos-specimen",
+        "real-pause",
+    ),
+    *("reads-from-followers", "rolling-restart", "storm", "torn-write"),
+}
+# The answers of these say that their anomalies need no fault.
+ANOMALIES_WITHOUT_FAULTS = {"counters-and-sets", "mixed-cas", "reads-from-followers", "transfers"}
+DAMAGING_VARIANT = {"split-brain": "fencing-off"}
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("name", WITH_FAULTS)
+def test_the_headline_survives_its_control_run(name):
+    scenario = load_scenario(name)
+    variant = DAMAGING_VARIANT.get(name) or next(iter(scenario.variants), None)
+    source = f"{name}:{variant}" if variant else name
+    rate = getattr(getattr(scenario.plan.workload, "arrival", None), "rate_per_s", 0)
+    slower = [f"rate={RATE_MAX}/s"] if rate > RATE_MAX and name not in NEED_THEIR_RATE else []
+    run, control = simulate(source, slower, control=True)
+    [(_, headline), _] = variants.answers([run, control])
+    assert run.answer
+    assert not set("[]{}") & set(headline)
+
+    metrics = headline_metrics(run.answer_form)
+    affected = False
+    for family, side in run.sides.items():
+        without = control.sides[family]
+        assert side.faults
+        assert not without.faults
+        assert not measure(without, "write-outage"), control.answer
+        assert not measure(without, "read-outage"), control.answer
+        changed = effects(metrics, side, without)
+        affected |= bool(changed)
+        for metric in metrics:
+            value = measure(side, metric.path)
+            if metric not in changed and value is not None:
+                assert "The fault had no effect on" in headline
+                is_damage = metric.counts_harm and value > 0
+                assert not is_damage or name in ANOMALIES_WITHOUT_FAULTS, control.answer
+    assert affected != (name in NO_EFFECT), headline

@@ -1,0 +1,215 @@
+"""Dynamo-style nodes that break one promise each. Whatever judges clusters has to catch them.
+
+``--leaderless tests.support.faulty.broken_dynamo:acknowledges_after_one`` runs one by the normal
+command.
+"""
+
+from collections.abc import Callable
+from dataclasses import replace
+from typing import Any
+
+from google.protobuf.message import Message
+
+from leaderless.dynamo import DynamoCore, backend
+from leaderless.dynamo.quorum import (
+    AcceptedWrite,
+    Item,
+    Need,
+    PendingTable,
+    PendingWrite,
+    WriteBody,
+)
+from leaderless.v1 import dynamo_pb2
+from replication.protocol import Effect, Instant, NodeId, Persist, Saved, Send
+from replication.values.versions import (
+    LastWriteWins,
+    Siblings,
+    Version,
+    VersionVector,
+    decode,
+    single_write,
+)
+
+
+class _HastyTable(PendingTable):
+    def add(self, item: Item, deadline_ns: int, overdue: Callable[[Instant, Item], None]) -> int:
+        if isinstance(item, PendingWrite):
+            item.need = Need(1, 0)
+        return super().add(item, deadline_ns, overdue)
+
+
+class AcknowledgesAfterOne(DynamoCore):
+    """Acknowledges when its own copy is stored, and still claims W."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        self._node.pending = _HastyTable(self._node.numbers)
+        return effects
+
+
+class ReplicatesInTheBackground(AcknowledgesAfterOne):
+    """As before, and sends the writes of others' copies with the next heartbeat only.
+
+    So what a node has acknowledged shortly before it is killed or cut off is nowhere else.
+    """
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        self._held_back: list[Effect] = []
+        return super().start(now, saved)
+
+    def wake(self, now: Instant) -> list[Effect]:
+        due, self._held_back = self._held_back, []
+        return [*super().wake(now), *due]
+
+    def flush(self, now: Instant) -> list[Effect]:
+        effects = super().flush(now)
+        for effect in effects:
+            if isinstance(effect, Send):
+                assert isinstance(effect.message, dynamo_pb2.DynamoMessage)
+                stores = list(effect.message.batch.stores)
+                if stores:
+                    batch = dynamo_pb2.Batch(stores=stores)
+                    message = dynamo_pb2.DynamoMessage(life=effect.message.life, batch=batch)
+                    self._held_back.append(Send(effect.to, message))
+                    effect.message.batch.ClearField("stores")
+        return effects
+
+
+class RepairOverwrites(DynamoCore):
+    """Takes a read repair as the truth, instead of merging it."""
+
+    def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
+        assert isinstance(message, dynamo_pb2.DynamoMessage)
+        for repair in message.batch.repairs:
+            replica = self._node.replica
+            replica._encoded.pop(repair.key, None)
+            replica._decoded.pop(repair.key, None)
+            replica.merge(repair.key, decode(repair.siblings), repair.siblings)
+        return super().receive(now, sender, message)
+
+
+class RepliesAndNeverRepairs(DynamoCore):
+    """Claims blocking repair, does not wait for it and sheds all of it."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        reads = self._coordinator.reads
+        reads._complete = (  # type: ignore[method-assign]
+            lambda now, number, read: reads._reply(now, read)
+        )
+        reads._repair = lambda now, read: None  # type: ignore[method-assign]
+        return effects
+
+
+class ReusesDots(DynamoCore):
+    """Counts from what the writer has read, not from what it has given away."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        writes, honest = self._coordinator.writes, self._coordinator.writes._new_version
+
+        def from_what_was_read(
+            now: Instant, body: WriteBody, held: Siblings, context: VersionVector
+        ) -> Version:
+            version = honest(now, body, held, context)
+            version.dot.counter = 1 + context.top(version.dot.actor)
+            return version
+
+        writes._new_version = from_what_was_read  # type: ignore[method-assign]
+        return effects
+
+
+class SendsBeforeItPersists(DynamoCore):
+    """Lets messages and answers out ahead of the write that they speak of."""
+
+    def flush(self, now: Instant) -> list[Effect]:
+        effects = super().flush(now)
+        return sorted(effects, key=lambda effect: isinstance(effect, Persist))
+
+
+class ContextCoversTheUnread(DynamoCore):
+    """Answers a write with the vector of the key, as if the writer had read all its siblings."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        writes, honest = self._coordinator.writes, self._coordinator.writes._accept
+
+        def accept(now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
+            write = honest(now, body, stand_in=stand_in)
+            known = self._node.replica.siblings(body.key).vector
+            version = write.siblings.versions[write.dot]
+            write.siblings = single_write(version, known.join(write.siblings.vector))
+            return write
+
+        writes._accept = accept  # type: ignore[method-assign]
+        return effects
+
+
+class KeepsOneOfTwo(DynamoCore):
+    """Drops siblings by the wall clock, and claims to keep them all."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        clock = LastWriteWins()
+
+        def merge(held: Siblings, incoming: Siblings) -> Siblings:
+            return clock.merge(held, incoming)
+
+        self._node.replica._versioning.merge = merge  # type: ignore[method-assign]
+        return effects
+
+
+class ForgetsPromises(DynamoCore):
+    """Its acceptors promise to everybody and accept everything."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        acceptors = self._acceptors
+        prepare, propose = acceptors.prepare, acceptors.propose
+
+        def forget(key: str) -> None:
+            if acceptors.knows(key):
+                acceptors._records[key].ClearField("promised")
+
+        def prepare_anew(key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
+            forget(key)
+            return prepare(key, ballot)
+
+        def propose_anew(key: str, proposal: dynamo_pb2.Proposal) -> dynamo_pb2.Verdict:
+            forget(key)
+            return propose(key, proposal)
+
+        acceptors.prepare, acceptors.propose = prepare_anew, propose_anew  # type: ignore[method-assign]
+        return effects
+
+
+class LeavesItHalfDone(DynamoCore):
+    """Its acceptors do not tell what they have accepted."""
+
+    def start(self, now: Instant, saved: Saved) -> list[Effect]:
+        effects = super().start(now, saved)
+        prepare = self._acceptors.prepare
+
+        def silent(key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
+            promise = prepare(key, ballot)
+            promise.ClearField("accepted")
+            return promise
+
+        self._acceptors.prepare = silent  # type: ignore[method-assign]
+        return effects
+
+
+def _broken(name: str, create: Any) -> Any:
+    return replace(backend, name=name, create=create)
+
+
+acknowledges_after_one = _broken("acknowledges-after-one", AcknowledgesAfterOne)
+replicates_in_the_background = _broken("replicates-in-the-background", ReplicatesInTheBackground)
+repair_overwrites = _broken("repair-overwrites", RepairOverwrites)
+replies_and_never_repairs = _broken("replies-and-never-repairs", RepliesAndNeverRepairs)
+reuses_dots = _broken("reuses-dots", ReusesDots)
+sends_before_it_persists = _broken("sends-before-it-persists", SendsBeforeItPersists)
+context_covers_the_unread = _broken("context-covers-the-unread", ContextCoversTheUnread)
+keeps_one_of_two = _broken("keeps-one-of-two", KeepsOneOfTwo)
+forgets_promises = _broken("forgets_promises", ForgetsPromises)
+leaves_it_half_done = _broken("leaves_it_half_done", LeavesItHalfDone)

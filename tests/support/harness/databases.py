@@ -1,0 +1,92 @@
+"""A real database for one test: its nodes side by side on this machine, without a run around it."""
+
+import asyncio
+import os
+from collections.abc import AsyncIterator, Awaitable, Callable
+from contextlib import asynccontextmanager
+from functools import partial
+from ipaddress import ip_address
+from pathlib import Path
+from typing import Any
+
+import pytest
+
+from replication.backends.registry import load_backend
+from replication.engines.engine import Engine, Host
+from replication.engines.install.packages import find
+from replication.engines.system import PATIENCE, START_S_MIN
+
+LOOPBACK = ip_address("127.0.0.0")
+STOP_S = 10.0
+
+
+def place_of(name: str) -> Any:
+    """Return where a database is installed; skip the test if it is not."""
+    engine = load_backend(name).engine
+    assert engine is not None
+    place = find(name, engine.package)
+    if place.missing:
+        pytest.skip(f"{name} is not installed: {', '.join(place.missing)}")
+    return place
+
+
+@asynccontextmanager
+async def served(
+    name: str, folder: Path, nodes: int = 1, **settings: object
+) -> AsyncIterator[Engine]:
+    """Start a database; yield its engine once it serves, and end it."""
+    backend, place = load_backend(name), place_of(name)
+    assert backend.engine is not None
+    hosts = {}
+    for number in range(1, nodes + 1):
+        # Other processes test at the same time. Each has 8 addresses of its own.
+        node, address = f"n{number}", str(LOOPBACK + os.getpid() % 2**20 * 8 + number)
+        (folder / node).mkdir()
+        environment = {**place.environment, "TMPDIR": str(folder / node)}
+        hosts[node] = Host(node, address, address, folder / node, place.root, (), environment)
+    engine = backend.engine(backend.settings_type(**settings), hosts)
+    servers: list[asyncio.subprocess.Process] = []
+    try:
+        async with asyncio.timeout(max(START_S_MIN, PATIENCE * engine.package.start_s)):
+            for host in hosts.values():
+                await engine.prepare(host)
+                with (host.folder / "log").open("wb") as log:
+                    for command in engine.commands(host):
+                        servers.append(
+                            await asyncio.create_subprocess_exec(
+                                *command,
+                                stdin=asyncio.subprocess.DEVNULL,
+                                stdout=log,
+                                stderr=log,
+                                cwd=host.folder,
+                                env={**os.environ, **host.environment},
+                            )
+                        )
+            for host in hosts.values():
+                await _until_it(host, engine.connect)
+            await engine.form()
+            for host in hosts.values():
+                await _until_it(host, partial(_serves, engine))
+        yield engine
+    finally:
+        await engine.close()
+        for server in servers:
+            server.terminate()
+            try:
+                await asyncio.wait_for(server.wait(), STOP_S)
+            except TimeoutError:
+                server.kill()
+                await server.wait()
+
+
+async def _until_it(host: Host, answers: Callable[[Host], Awaitable[None]]) -> None:
+    while True:
+        try:
+            return await answers(host)
+        except Exception:  # a driver's, as long as nobody listens
+            await asyncio.sleep(0.1)
+
+
+async def _serves(engine: Engine, host: Host) -> None:
+    if not (await engine.status(host)).serving:
+        raise ConnectionError(f"{host.node} does not serve yet")

@@ -1,0 +1,298 @@
+"""Simulated Dynamo clusters, judged by causal histories.
+
+The simulation is the product's. What looks on at every step is ``dynamo_judge``, in place of the
+invariants of the family: it knows nothing of vectors, and so finds what both may have wrong.
+"""
+
+from collections import Counter, defaultdict, deque
+from collections.abc import Sequence
+from dataclasses import dataclass
+from typing import Any
+from unittest.mock import patch
+
+from leaderless.dynamo import DynamoCore, DynamoSettings
+from leaderless.dynamo.ring import make_ring
+from leaderless.dynamo.settings import Hints, ReadRepair
+from replication.errors import OperationError
+from replication.fuzz.seeds import draw_scenario
+from replication.history import Outcome, Phase
+from replication.plan.plan import Plan
+from replication.plan.scenario import read_scenario
+from replication.protocol import (
+    Core,
+    Effect,
+    Erase,
+    Family,
+    NodeId,
+    Persist,
+    RequestBody,
+    Response,
+    Send,
+)
+from replication.simulation.execute import Simulated
+from replication.simulation.execute import simulate as simulate_side
+from replication.v1 import storage_pb2
+from replication.values.versions import decode, decode_context
+from tests.support.oracles.causal_histories import NOTHING_READ, History, Judge, Violation
+
+Tables = dict[str, Any]
+Write = storage_pb2.PutRequest | storage_pb2.DeleteRequest
+
+SETTINGS: Tables = {
+    "partitions": [8],
+    "r": [1, 2, 2, 2, 3],
+    "w": [1, 2, 2, 2, 3],
+    "pw": [0, 0, 0, 1],
+    "quorum": ["strict", "strict", "sloppy"],
+    "hints": ["durable", "durable", "buffered", "off"],
+    "hint_flush": ["50ms", "500ms"],
+    "hint_bytes_per_s": [0, 10_000],
+    "versions": ["dvv", "dvv", "dvv", "version_vector", "lww", "hlc"],
+    "read_repair": ["async", "blocking", "off"],
+    "read_fanout": ["all", "digest"],
+    "purge": ["never", "never", "after_repair"],
+    "tombstone_grace": ["600ms"],
+    "read_timeout": ["200ms"],
+    "write_timeout": ["200ms"],
+    "suspect_after": ["300ms", "500ms"],
+    "detector": ["silence", "silence", "phi", "swim"],
+    "push_pull": ["500ms"],
+    "anti_entropy": ["0s", "50ms", "100ms"],
+}
+SWARM: Tables = {
+    "nodes": [3, 4, 5],
+    "clients": [2, 4],
+    "keys": [2, 2],
+    "rate": ["80/s", "160/s"],
+    "duration": ["600ms", "1500ms"],
+    "faults": [3, 9],
+    "fault_kinds": [
+        *("kill", "kill", "wipe", "pause", "partition", "partition", "one-way"),
+        *("delay", "loss", "loss", "duplicate", "slow-disk", "clock-jump"),
+    ],
+    "fault_length": ["20ms", "900ms"],
+    "loss": 0.0,  # but by faults, which end: a read repair that is lost is not sent again
+    "clock_offset": "500ms",
+    "workload": {
+        "retries": [0, 3],
+        "consistency": [{}, {}, {}, {"leaderless": {"put": "any"}}],
+    },
+}
+
+
+class Onlooker:
+    """Tells the judge what becomes durable, what leaves a node and what clients are answered.
+
+    Its time is the number of calls: the order of what it sees is all that promises rest on.
+    """
+
+    def __init__(self, settings: DynamoSettings) -> None:
+        self.judge = Judge(settings)
+        self._calls = 0
+        self._lines: dict[NodeId, deque[Persist | Send]] = defaultdict(deque)  # as nodes have them
+        self._asked: dict[int, tuple[int, RequestBody]] = {}  # by identity, which the body keeps
+        self._read: dict[tuple[str, bytes], History] = {}  # what a context stands for
+        self._tries: Counter[tuple[str, str]] = Counter()
+        self._refused: Counter[tuple[str, str]] = Counter()
+
+    def clock_runs(self, node: NodeId, ppm: int) -> None:
+        """No promise rests on it."""
+
+    def submitted(self, node: NodeId, body: RequestBody) -> None:
+        self._calls += 1
+        self._asked[id(body)] = (self._calls, body)
+        if isinstance(body, Write):
+            write = _name(body)
+            self._tries[body.key, write] += 1
+            self.judge.began(body.key, write, self._history(body))
+
+    def _history(self, body: Write) -> History:
+        return self._read[body.key, body.context] if body.context else NOTHING_READ
+
+    def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> int | None:
+        line = self._lines[node]
+        line += [each for each in effects if isinstance(each, Persist | Send)]
+        self._let_out(node)
+        return sum(isinstance(each, Persist) for each in effects) or None
+
+    def released(self, node: NodeId, core: Core, token: object) -> None:
+        assert isinstance(token, int), "the token is what stepped returned"
+        for _ in range(token):
+            persist = self._lines[node].popleft()
+            assert isinstance(persist, Persist), "what stood before it has left"
+            self.judge.persisted(node, persist)
+            self._let_out(node)
+
+    def _let_out(self, node: NodeId) -> None:
+        """Nothing overtakes a write to the disk."""
+        line = self._lines[node]
+        while line and isinstance(line[0], Send):
+            self.judge.sent(node, line.popleft().message)  # type: ignore[union-attr]
+
+    def stopped(self, node: NodeId, wiped: bool) -> None:
+        if wiped:
+            self._lines[node].clear()
+            self.judge.wiped(node)
+
+    def started(self, node: NodeId, core: Core) -> None:
+        """Of the writes that were under way the first ones may have reached the disk."""
+        assert isinstance(core, DynamoCore), "it is judged as one"
+        persists = [each for each in self._lines[node] if isinstance(each, Persist)]
+        self._lines[node].clear()
+        while persists and not _survived(core, persists[-1]):
+            persists.pop()
+        for persist in persists:
+            self.judge.persisted(node, persist)
+
+    def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
+        self._calls += 1
+        began, _ = self._asked.pop(id(body), (self._calls, body))
+        if isinstance(result, OperationError):
+            if isinstance(body, Write) and result.definite:
+                self._refused[body.key, _name(body)] += 1
+        elif isinstance(result, storage_pb2.GetResponse):
+            assert isinstance(body, storage_pb2.GetRequest), "a read gets what was read"
+            seen = self.judge.read(began, self._calls, body.key, result)
+            self._read[body.key, result.context] = seen
+        else:
+            assert isinstance(body, Write), "clients read, put and delete"
+            assert isinstance(result, storage_pb2.PutResponse | storage_pb2.DeleteResponse)
+            write = _name(body)
+            settled = body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED
+            self.judge.wrote(self._calls, body.key, write, body.context, result, settled=settled)
+            # With plain version vectors a writer may not be told that it has seen its own write.
+            covered = decode_context(body.key, result.context).covers(
+                result.dot.actor, result.dot.counter
+            )
+            seen = self._history(body) | ({write} if covered else set())
+            self._read[body.key, result.context] = seen
+
+    @property
+    def retries(self) -> int:
+        """How many writes were sent to one more node."""
+        return self._tries.total() - len(self._tries)
+
+    def conclude(self, nodes: Sequence[NodeId], keys: Sequence[str], repaired: bool) -> None:
+        """Judge the end: what was refused, what is lost, and whether replicas are equal."""
+        for write, count in self._refused.items():
+            if count == self._tries[write]:
+                self.judge.refused(*write)
+        self.judge.refusals_were_true()
+        settings = self.judge.settings
+        ring = make_ring(tuple(nodes), settings.partitions, settings.n)
+        for key in keys:
+            self.judge.nothing_is_lost(key, ring.preference(key))
+            if repaired:
+                self.judge.converged(key, ring.preference(key))
+
+
+@dataclass
+class World:
+    """What one seed has left; no promise was broken in it."""
+
+    simulated: Simulated
+    onlooker: Onlooker
+    settings: DynamoSettings
+
+    @property
+    def acknowledged(self) -> int:
+        """How many operations were."""
+        return sum(each.outcome is Outcome.OK for each in self.simulated.history.operations)
+
+    @property
+    def synced(self) -> int:
+        """How many keys anti-entropy has brought to replicas."""
+        counters = self.simulated.history.counters.values()
+        return sum(each["merkle_keys_synced"] for each in counters)
+
+    @property
+    def differed(self) -> list[list[str]]:
+        """The keys whose replicas differed: when faults had ended, before the last reads, after."""
+        samples = self.simulated.history.samples
+        final = [each for each in self.simulated.history.operations if each.phase is Phase.FINAL]
+        before = [each for each in samples if each.time_ns <= final[0].invoke_ns]
+        return [each.differing for each in (samples[0], before[-1], samples[-1])]
+
+
+def simulate(
+    seed: int, core: str = "dynamo", limits: Tables | None = None, **settings: list[Any]
+) -> World:
+    """Run one seed to its end. Raises Violation, which names the seed.
+
+    ``core`` is one of ``broken_dynamo``, else the honest one; ``limits`` and ``settings`` replace
+    what is drawn from ``SWARM`` and ``SETTINGS``.
+    """
+    tables = _draw(seed, core, {**SWARM, **(limits or {})}, {**SETTINGS, **settings})
+    plan = read_scenario(tables, core, f"seed {seed}").plan
+    dynamo = plan.backends[Family.LEADERLESS].settings
+    assert isinstance(dynamo, DynamoSettings)
+    onlooker = Onlooker(dynamo)
+    retries = property(lambda session: session.client.retries - session._unsure_attempts)
+    with (
+        # A run ends when all replicas hold the same versions. They are to have seen the same too.
+        patch("replication.runner.convergence.EQUAL_IN_A_ROW", 12),
+        # Our clients send a leaderless write once. Others may send it again, and make two dots.
+        patch("replication.client.session.Session._retries", retries),
+    ):
+        simulated = simulate_side(plan, Family.LEADERLESS, watcher=onlooker)
+    try:
+        if simulated.history.problems:
+            raise Violation("; ".join(simulated.history.problems))
+        onlooker.conclude(plan.nodes, plan.keys(), _repairs(plan, dynamo))
+    except Violation as violation:
+        raise Violation(f"seed {seed}: {violation}\n{dynamo}") from None
+    return World(simulated, onlooker, dynamo)
+
+
+def _draw(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
+    name = core.replace("_", "-")
+    path = "dynamo" if core == "dynamo" else f"tests.support.faulty.broken_dynamo:{core}"
+    raw = {
+        "title": "Dynamo",
+        "question": "Does it keep what it promises?",
+        "run": {"settle": "3s", "operation_timeout": "250ms"},
+        "cluster": {"leaderless": path},
+        "workload": {"mix": {"get": 0.4, "put": 0.48, "delete": 0.12}, "value_bytes": 8},
+        "swarm": {**limits, "leaderless": {name: settings}},
+    }
+    tables = draw_scenario(raw, core, seed)
+    drawn = tables["leaderless"][name]
+    if drawn["read_fanout"] == "digest" and seed % 2:
+        drawn["hedge_after"] = "20ms"
+    if drawn["hints"] == "off":
+        drawn["quorum"] = "strict"  # who stands in for a primary has to leave it a hint
+        tables["workload"].pop("consistency")
+    # Fewer disks than W: what more lose, nobody promises.
+    wipes = [each for each in tables["fault"] if each["kind"] == "wipe"]
+    for each in wipes[drawn["w"] - 1 :]:
+        tables["fault"].remove(each)
+    return tables
+
+
+def _repairs(plan: Plan, settings: DynamoSettings) -> bool:
+    """Tell whether replicas have to be equal in the end: each way of repair does it alone."""
+    if settings.anti_entropy_ns or settings.read_repair is not ReadRepair.OFF:
+        return True
+    # A crash forgets for whom a write under way was to leave a hint; nothing else does.
+    crashes = any(fault.kind in ("kill", "wipe") for fault in plan.faults)
+    long_enough = settings.hint_window_ns > plan.timing.duration_ns
+    return settings.hints is not Hints.OFF and long_enough and not crashes
+
+
+def _name(body: Write) -> str:
+    return f"{body.write_id.client_id}{body.write_id.sequence}"
+
+
+def _survived(core: DynamoCore, persist: Persist) -> bool:
+    """Tell whether a node that has just started knows what ``persist`` was to write."""
+    node = core._node
+    for write in persist.writes:
+        place = {"kv": node.replica, "stand-in": node.stand_ins}.get(write.space)
+        if place is None:
+            continue
+        if isinstance(write, Erase):
+            return not place.siblings(write.start.decode()).versions
+        held, written = place.siblings(write.key.decode()), decode(write.value)
+        # A delete may be forgotten at the start.
+        return held.vector.includes(written.vector) or (not held.versions and written.is_deleted())
+    return False

@@ -1,0 +1,104 @@
+"""Sharded cores wired by hand, as ``raft_cluster`` does with plain ones."""
+
+from collections.abc import Callable
+
+from google.protobuf.message import Message
+
+from leader.sharded import ShardedCore, ShardedSettings
+from leader.sharded.group import Group
+from leader.v1 import raft_pb2, sharded_pb2
+from replication.errors import OperationError
+from replication.protocol import NodeId, Response
+from replication.v1 import storage_pb2
+from tests.support.harness.raft_cluster import MS, Cluster, get, put
+
+# Nothing happens by itself: no range is divided, moved or put to sleep.
+STILL = ShardedSettings(split_rate=0, balance_ns=0, sleep_after_ns=0)
+
+
+class ShardedCluster(Cluster):
+    """Nodes n1 to nN; nothing moves unless the test says so."""
+
+    cores: dict[NodeId, ShardedCore]  # type: ignore[assignment]
+    message_type = sharded_pb2.ShardedMessage
+
+    def __init__(
+        self,
+        settings: ShardedSettings = STILL,
+        size: int = 3,
+        core_type: type[ShardedCore] = ShardedCore,
+        spares: int = 0,
+    ) -> None:
+        # What of a joined message comes through, by receiver.
+        self.hears: Callable[[NodeId, sharded_pb2.GroupMessage], bool] = lambda *_: True
+        self.hears_step: Callable[[NodeId, sharded_pb2.Transaction], bool] = lambda *_: True
+        super().__init__(size, settings, core_type, spares=spares)  # type: ignore[arg-type]
+
+    def receive(self, node: NodeId, sender: NodeId, message: Message, flush: bool = True) -> None:
+        assert isinstance(message, sharded_pb2.ShardedMessage), "they speak so"
+        heard = sharded_pb2.ShardedMessage()
+        heard.CopyFrom(message)
+        del heard.groups[:]
+        heard.groups.extend(each for each in message.groups if self.hears(node, each))
+        del heard.transactions[:]
+        heard.transactions.extend(
+            each for each in message.transactions if self.hears_step(node, each)
+        )
+        super().receive(node, sender, heard, flush)
+
+    def group(self, node: NodeId, name: str = "") -> Group:
+        """Return a group as ``node`` has it."""
+        found = self.cores[node].groups.named(name)
+        assert found is not None, f"{node} has not heard of {name!r}"
+        return found
+
+    def leads(self, name: str = "") -> list[NodeId]:
+        """Return who leads a group."""
+        found = [(node, core.groups.named(name)) for node, core in self.cores.items()]
+        return [node for node, group in found if group is not None and group.core.leader]
+
+    def move(self, name: str, to: NodeId) -> None:
+        """Let ``to`` lead a range."""
+        [leader] = self.leads(name)
+        leads = self.group(leader, name)
+        term = leads.core.replica.term
+        asks = raft_pb2.RaftMessage(term=term, timeout_now=raft_pb2.TimeoutNow())
+        message = sharded_pb2.ShardedMessage(life=1)
+        message.groups.add(group=name, message=asks)
+        self.receive(to, leader, message)
+        self.run(100 * MS)
+        assert self.leads(name) == [to]
+
+    def divide(self, node: NodeId, at: str, name: str = "") -> None:
+        """Let ``node``, which leads the range, put a split into its log."""
+        leader = self.group(node, name).core.leader
+        assert leader is not None, f"{node} does not lead {name!r}"
+        leader.append_extension(sharded_pb2.RangeCommand(at=at).SerializeToString())
+        self.cores[node].groups.take(self.group(node, name), [])
+        self._perform(node, self.cores[node].flush(self.now))
+
+    def run(self, duration_ns: int, without: frozenset[NodeId] = frozenset()) -> None:
+        """Let time pass for everybody but ``without``, whom nothing reaches either."""
+        until_ns = self.now_ns + duration_ns
+        while self.now_ns < until_ns:
+            self.pass_time(5 * MS)
+            for node in self.names:
+                wake_ns = self.cores[node].wake_at()
+                if node not in without and wake_ns is not None and wake_ns <= self.now_ns:
+                    self.wake(node)
+            self.settle(lambda each: not without.isdisjoint((each.sender, each.to)))
+
+    def write(self, node: NodeId, key: str, value: bytes, sequence: int) -> object:
+        return self.answer(node, put(key, value, sequence=sequence))
+
+    def read(self, node: NodeId, key: str, *, local: bool = False) -> list[bytes] | str:
+        """Return the values that ``node`` answers with, or the name of its refusal."""
+        return told(self.answer(node, get(key, local)))
+
+
+def told(result: Response | OperationError) -> list[bytes] | str:
+    """Return what a read says: values, or the name of an error."""
+    if isinstance(result, OperationError):
+        return result.reason
+    assert isinstance(result, storage_pb2.GetResponse), "it was a read"
+    return [each.value for each in result.versions]

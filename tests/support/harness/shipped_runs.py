@@ -1,0 +1,71 @@
+"""Simulates shipped scenarios as ``replication simulate`` does, without writing reports.
+
+As a script, it lists the runs that would not exit 0 with some seeds:
+
+    python -m tests.support.harness.shipped_runs 90001-90005 [SCENARIO ...]
+"""
+
+import sys
+
+from replication import api
+from replication.analysis.findings import Verdict
+from replication.backends.registry import load_backend
+from replication.batch import sweeps
+from replication.plan.load import list_scenarios, load_scenario
+from replication.protocol import Family
+from replication.report.summary import summarize
+
+BOTH = tuple(Family)
+NAMES = [scenario.name for scenario in list_scenarios()]
+WITH_FAULTS = [name for name in NAMES if load_scenario(name).plan.faults]
+ASYNCHRONOUS = [
+    "cluster.leader=primary_backup",
+    "leader.primary_backup.mode=async",
+    "leader.primary_backup.fencing=false",
+]
+# The simulator cannot run these systems, so the nearest one that it can run takes their place.
+SUBSTITUTES = {
+    "cassandra-levels": ["cluster.leaderless=like:cassandra"],
+    "postgres-async-failover": ASYNCHRONOUS,
+    "raftos-specimen": ["cluster.leader=raft"],
+    "redis-loses-writes": ASYNCHRONOUS,
+}
+
+
+def can_be_simulated(name):
+    variants = sweeps.variants(api.load_scenario, name, (), {}, BOTH)
+    choices = [choice for v in variants for choice in v.scenario.plan.backends.values()]
+    return name not in SUBSTITUTES and not any(load_backend(c.path).engine for c in choices)
+
+
+def simulate(name, overrides=(), seeds=None, *, control=False):
+    """Return the findings of every variant and seed, and then those of their control runs."""
+    overrides = [*SUBSTITUTES.get(name.partition(":")[0], ()), *overrides]
+    variants = sweeps.variants(api.load_scenario, name, overrides, {}, BOTH)
+    chosen = sweeps.choices("simulate", BOTH, variants, seeds)
+    if control:
+        chosen += sweeps.controls(api.load_scenario, chosen)
+
+    def run(wave):
+        wanted = [api.Virtual(c.scenario, c.seed, c.families, c.again) for c in wave]
+        return api.simulate_each(wanted, runs=None, workers=1)
+
+    found = [findings for _, findings in sweeps.run_each(api.load_scenario, chosen, run)]
+    return sorted(found, key=lambda findings: findings.control)
+
+
+def main(seeds, names):
+    failed = 0
+    for name in filter(can_be_simulated, names or NAMES):
+        runs = simulate(name, seeds=seeds)
+        failures = [run for run in runs if run.verdict is not Verdict.VALID]
+        print(f"{name}: {len(runs) - len(failures)} of {len(runs)} runs valid", flush=True)
+        for run in failures:
+            print(f"  {run.again}: {summarize(run).shortfall}", flush=True)
+        failed += len(failures)
+    return int(failed > 0)
+
+
+if __name__ == "__main__":
+    first, _, last = sys.argv[1].partition("-")
+    sys.exit(main(range(int(first), int(last or first) + 1), sys.argv[2:]))

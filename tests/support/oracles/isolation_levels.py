@@ -1,0 +1,217 @@
+"""The slow and obvious judge of a few transactions: it tries every order, level by level."""
+
+from collections.abc import Iterable, Iterator, Sequence
+from itertools import chain, combinations, permutations
+from random import Random
+from typing import Any
+
+from replication.analysis.linearizability.models import UNREAD
+from replication.analysis.transactions.history import APPEND, READ, Transaction, Transactions
+from replication.analysis.transactions.isolation import Level
+from replication.analysis.view import NEVER
+from replication.history import Outcome
+
+State = dict[Any, Any]
+
+
+def transactions(*texts: str) -> Transactions:
+    """Return transactions from texts such as "x+1 y=12", all of them under way at once.
+
+    "x+1" appends 1 to list x, "x:1" writes it to register x, "x=12" reads the list [1 2] or the
+    register 12, and "x=" reads nothing. In front "!" says that it failed, "?" that nothing is known
+    of it, and "3-5" that it took from 3 to 5.
+    """
+    lists = any("+" in text for text in texts)
+    found = []
+    for number, text in enumerate(texts):
+        first, *words = text.split()
+        begin, end, outcome = number, 1_000 + number, Outcome.OK
+        if first in "!?":
+            outcome = Outcome.FAIL if first == "!" else Outcome.UNKNOWN
+            first, *words = words
+        if "-" in first:
+            begin, end = map(int, first.split("-"))
+            first, *words = words
+        if outcome is Outcome.UNKNOWN:
+            end = NEVER
+        actions = [_action(each, lists, outcome is Outcome.OK) for each in (first, *words)]
+        found.append(Transaction(str(number), actions, begin, end, outcome, 2 * number + 1))
+    return Transactions(sorted(found, key=lambda each: each.begin))
+
+
+def _action(word: str, lists: bool, known: bool) -> tuple[str, str, Any]:
+    key, sign, value = word[0], word[1], word[2:]
+    if sign != "=":
+        return "append" if sign == "+" else "w", key, int(value)
+    if not known:
+        return "r", key, UNREAD
+    return "r", key, tuple(map(int, value)) if lists else int(value) if value else None
+
+
+def random_transactions(random: Random, *, lists: bool) -> list[str]:
+    """Return two to five for ``transactions``. A read shows some beginning of a list."""
+    keys, count = random.choice(["xy", "xy", "xyz"]), random.randint(2, 5)
+    numbers = {key: iter(range(1, 10)) for key in keys}
+    plans = [
+        [(random.choice(keys), random.random() < 0.5) for _ in range(random.randint(1, 3))]
+        for _ in range(count)
+    ]
+    made = [[(key, next(numbers[key]) if writes else 0) for key, writes in one] for one in plans]
+    versions = {
+        key: [each for one in made for also, each in one if each and also == key] for key in keys
+    }
+    for each in versions.values():
+        if random.random() < 0.3:
+            random.shuffle(each)
+    return [
+        _beginning(random, number, count) + " ".join(_with_reads(random, one, versions, lists))
+        for number, one in enumerate(made)
+    ]
+
+
+def _beginning(random: Random, number: int, count: int) -> str:
+    """Return an outcome and a time; half of all are under way from the beginning to the end."""
+    begin = random.randint(0, 2 * count) if random.random() < 0.5 else 0
+    end = begin + random.randint(1, 2 * count) if begin else 100
+    return f"{random.choice(['', '', '', '', '? ', '! '])}{begin * 10 + number}-{end * 10 + 9} "
+
+
+def _with_reads(
+    random: Random, actions: list[tuple[str, int]], versions: dict[str, list[int]], lists: bool
+) -> Iterator[str]:
+    """Yield actions as texts. A transaction mostly sees its own writes."""
+    held: dict[str, list[int]] = {}
+    for key, written in actions:
+        if key not in held or random.random() < 0.05:
+            mine = {each for also, each in actions if also == key}
+            others = [each for each in versions[key] if each not in mine]
+            held[key] = others[: random.randint(0, len(others))]
+        if written:
+            held[key].append(written)
+            yield f"{key}{'+' if lists else ':'}{written}"
+        else:
+            yield f"{key}={''.join(map(str, held[key] if lists else held[key][-1:]))}"
+
+
+def strongest(history: Transactions) -> Level:
+    """Return the strongest level from read committed on that some order explains, or NONE."""
+    found = Level.NONE
+    unknown = [each for each in history.all if each.outcome is Outcome.UNKNOWN]
+    done = [each for each in history.all if each.outcome is Outcome.OK]
+    there = chain.from_iterable(combinations(unknown, size) for size in range(len(unknown) + 1))
+    for some in there:
+        for order in permutations([*done, *some]):
+            for level, fits in _FITS.items():
+                if level > found and fits(order):
+                    found = level
+            if found is Level.STRICT_SERIALIZABLE:
+                return found
+    return found
+
+
+def _after(earlier: Iterable[Transaction]) -> State:
+    """Return what the keys hold after these, one after the other."""
+    state: State = {}
+    for each in earlier:
+        _write(state, each.actions)
+    return state
+
+
+def _write(state: State, actions: Iterable[tuple[str, Any, Any]]) -> None:
+    for name, key, value in actions:
+        if name != READ:
+            state[key] = (*state.get(key, ()), value) if name == APPEND else value
+
+
+def _reads_from(each: Transaction, state: State) -> bool:
+    """Return whether a transaction that begins with ``state`` reads what it did."""
+    state = dict(state)
+    lists = any(isinstance(value, tuple) for _, _, value in each.actions)
+    for action in each.actions:
+        name, key, value = action
+        if name != READ:
+            _write(state, [action])
+        elif value is not UNREAD and state.get(key, () if lists else None) != value:
+            return False
+    return True
+
+
+def _serial(order: Sequence[Transaction]) -> bool:
+    return all(_reads_from(each, _after(order[:at])) for at, each in enumerate(order))
+
+
+def _strict(order: Sequence[Transaction]) -> bool:
+    in_time = all(one.begin < other.end for one, other in combinations(order, 2))
+    return in_time and _serial(order)
+
+
+def _keys(each: Transaction) -> set[Any]:
+    return {key for name, key, _ in each.actions if name != READ}
+
+
+def _from_snapshots(order: Sequence[Transaction]) -> bool:
+    """Each reads from some moment on which nobody replaced what it writes."""
+    return all(
+        any(
+            _reads_from(each, _after(order[:since]))
+            and all(_keys(each).isdisjoint(_keys(other)) for other in order[since:at])
+            for since in range(at + 1)
+        )
+        for at, each in enumerate(order)
+    )
+
+
+def _writers(each: Transaction, order: Sequence[Transaction]) -> Iterator[Transaction]:
+    """Yield whose writes a transaction saw."""
+    for name, key, value in each.actions:
+        if name == READ and value is not UNREAD:
+            seen = value if isinstance(value, tuple) else (value,)
+            for other in order:
+                if other is not each and any(
+                    (name, key, one) in other.actions for one in seen for name in ("w", APPEND)
+                ):
+                    yield other
+
+
+def _committed(order: Sequence[Transaction]) -> bool:
+    """Each read shows what some of those before it left behind, in the one order of writes."""
+    final = _after(order)
+    for at, each in enumerate(order):
+        before = [{}, *(_after(order[: end + 1]) for end in range(at))]
+        own: State = {}
+        for name, key, value in each.actions:
+            if name != READ:
+                _write(own, [(name, key, value)])
+            elif value is UNREAD:
+                continue
+            elif isinstance(value, tuple):
+                if value != final.get(key, ())[: len(value)]:
+                    return False
+                mine = own.get(key, ())
+                known = [state.get(key, ()) for state in before]
+                if value not in known and value not in [(*one, *mine) for one in known]:
+                    return False
+            elif value not in [each.get(key) for each in (*before, own)]:
+                return False
+    return True
+
+
+def _atomic(order: Sequence[Transaction]) -> bool:
+    """Each sees all or nothing of others, which came before it."""
+    if not _committed(order):
+        return False
+    for at, each in enumerate(order):
+        seen = {id(other) for other in _writers(each, order)}
+        visible = [other for other in order[:at] if id(other) in seen]
+        if len(visible) < len(seen) or not _reads_from(each, _after(visible)):
+            return False
+    return True
+
+
+_FITS = {
+    Level.READ_COMMITTED: _committed,
+    Level.READ_ATOMIC: _atomic,
+    Level.SNAPSHOT_ISOLATION: _from_snapshots,
+    Level.SERIALIZABLE: _serial,
+    Level.STRICT_SERIALIZABLE: _strict,
+}

@@ -10,8 +10,9 @@
   the key was committed in between. As in MySQL Group Replication and Galera.
 
 Start with ``settings``, ``log`` (the writes of each leader), ``keys`` (a leader's key-value state),
-``peers`` (replication topology and progress), ``core``. Messages and disk format are in
-``protos/leader/v1/multi_leader.proto``.
+``peers`` (replication topology and progress), ``core``. ``snapshots`` catches up lagging leaders,
+``tombstones`` purges deletes, and ``invariants`` states what must hold at every step. Messages and
+disk format are in ``protos/leader/v1/multi_leader.proto``.
 
 Guarantees of ``async``, as long as no disk loses data:
 
@@ -38,7 +39,7 @@ __all__ = ["AsyncCore", "CertifiedCore", "Mode", "MultiLeaderSettings", "backend
 
 
 def create(membership: Membership, settings: MultiLeaderSettings, rng: Random) -> Core:
-    """Make a node of a cluster; see ``Backend.create``."""
+    """Create a multi-leader node; see ``Backend.create``."""
     core = CertifiedCore if settings.mode is Mode.CERTIFIED else AsyncCore
     return core(membership, settings, rng)
 
@@ -46,7 +47,7 @@ def create(membership: Membership, settings: MultiLeaderSettings, rng: Random) -
 backend = Backend(
     name="multi_leader",
     family=Family.LEADER,
-    title="Several leaders",
+    title="Multi-leader",
     message_type=multi_leader_pb2.MultiLeaderMessage,
     settings_type=MultiLeaderSettings,
     summary=MultiLeaderSettings.summary,

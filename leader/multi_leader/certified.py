@@ -145,14 +145,14 @@ class CertifiedCore:
             if isinstance(request.body, storage_pb2.PutRequest):
                 assert isinstance(body, storage_pb2.PutRequest)
                 body.value = request.body.value
-        assert not isinstance(body, storage_pb2.GetRequest), "it is a read"
+        assert not isinstance(body, storage_pb2.GetRequest), "reads were handled above"
         number = next(self._numbers)
         self._proposed[number] = Proposed(request_id, body, request.deadline_ns)
         return self._done(now, self._propose(now, number))
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """See ``Core``."""
-        assert isinstance(message, messages.MultiLeaderMessage), "it is our message_type"
+        assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
         inner: list[Effect] = []
         match message.WhichOneof("kind"):
             case "raft":
@@ -174,7 +174,11 @@ class CertifiedCore:
         for number, proposed in [*self._proposed.items()]:
             if proposed.deadline_ns <= now.monotonic_ns:
                 del self._proposed[number]
-                error = QuorumTimeout(0, 1) if proposed.sent else Overloaded("nobody orders writes")
+                error = (
+                    QuorumTimeout(0, 1)
+                    if proposed.sent
+                    else Overloaded("no Raft leader is available to order writes")
+                )
                 self._effects.append(Reply(proposed.request_id, error))
             elif self._due_ns(proposed) <= now.monotonic_ns:
                 # Raft's sessions ensure that it takes effect only once (dissertation §6.3).

@@ -107,7 +107,9 @@ class AsyncCore:
         self._now_ns = now.monotonic_ns
         body = request.body
         if isinstance(body, control_pb2.CommandRequest):
-            self._reply(request_id, InvalidRequest("several leaders take no commands"))
+            self._reply(
+                request_id, InvalidRequest("multi-leader replication has no operator commands")
+            )
         elif isinstance(body, storage_pb2.GetRequest):
             self._reply(request_id, self._read(body.key))
         elif (home := self.home_of(of_one_key(body).key)) == self.node:
@@ -120,7 +122,7 @@ class AsyncCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """See ``Core``."""
-        assert isinstance(message, messages.MultiLeaderMessage), "it is our message_type"
+        assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
         self._now_ns = now.monotonic_ns
         peer = self.peers.get(sender)
         if peer is None:
@@ -242,7 +244,7 @@ class AsyncCore:
                 return error
         last, position = self._taken.last(body.write_id)
         if body.write_id.sequence < last:
-            return Indefinite("SUPERSEDED", "a later write of this client was taken before")
+            return Indefinite("SUPERSEDED", "this client's later write was already applied")
         if body.write_id.sequence == last:
             served = storage_pb2.Served(node=self.node, log_index=position)
             return _RESPONSES[type(body)](served=served) if position else Conflict(UNEXPECTED)

@@ -61,7 +61,7 @@ class AsyncInvariants:
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
         """Check causal order; return the applied records, the version vector and the state hash."""
-        assert isinstance(core, AsyncCore), "these are its invariants"
+        assert isinstance(core, AsyncCore), "wrong core type for this checker"
         records, copied = [], False
         for effect in effects:
             if type(effect) is Persist:
@@ -79,23 +79,25 @@ class AsyncInvariants:
             return None
         for record in records:
             assert not self._causal or includes(core.log.applied, numbers(record.after)), (
-                f"Nothing comes before what its leader had seen: {node} has applied "
-                f"{record.number} of {record.origin} too early"
+                f"Nothing comes before what its leader had seen: {node} applied write "
+                f"{record.number} of {record.origin} before its causal dependencies"
             )
         return records, frozenset(core.log.applied.items()), self._sums[node]
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Compare the step with those of other nodes, now that it is visible to them."""
-        assert isinstance(token, tuple), "the token is what stepped returned"
+        assert isinstance(token, tuple), "the token must come from this checker"
         records, applied, state_hash = token
         for record in records:
             first = self._records.setdefault((record.origin, record.number), record.siblings)
             assert first == record.siblings, (
-                f"A number names one write: {node} has another {record.number} of {record.origin}"
+                f"A number names one write: {node} has a different write under sequence number "
+                f"{record.number} of {record.origin}"
             )
         other, expected_hash = self._contents.setdefault(applied, (node, state_hash))
         assert expected_hash == state_hash, (
-            f"Equal writes make equal replicas: {node} and {other} have the same, and differ"
+            f"Equal writes make equal replicas: {node} and {other} applied the same writes, "
+            "but their states differ"
         )
 
 
@@ -108,17 +110,17 @@ class CertifiedInvariants(RaftInvariants):
 
     def started(self, node: NodeId, core: Core, durable_index: int = 0) -> None:
         """Check the embedded Raft node after a start."""
-        assert isinstance(core, CertifiedCore), "these are its invariants"
+        assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().started(node, core.raft, durable_index)
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> RaftStep | None:
         """Check the effects of the embedded Raft node."""
-        assert isinstance(core, CertifiedCore), "these are its invariants"
+        assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         return super().stepped(node, core.raft, core.inner)
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Check the released step of the embedded Raft node."""
-        assert isinstance(core, CertifiedCore), "these are its invariants"
+        assert isinstance(core, CertifiedCore), "wrong core type for this checker"
         super().released(node, core.raft, token)
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:

@@ -136,7 +136,7 @@ class Keys:
         """Build an update of a counter or a set (CRDTs), which all leaders merge."""
         merged.require_form(body)
         if body.update == merged.REMOVE and not held.vector.includes(context):
-            raise Overloaded("this leader has not heard of what is to be removed: try again")
+            raise Overloaded("this leader has not yet seen the element to remove: try again")
         version = merged.recognised(held, body, self.origin)
         if version is None:
             version = self._version(body, merged.value_of(held, body, self.origin), held, context)
@@ -166,7 +166,7 @@ class Keys:
         Requires ``home``: otherwise another leader could accept a concurrent compare-and-set.
         """
         if not self._home:
-            raise InvalidRequest("compare-and-set needs one leader for each key: home = true")
+            raise InvalidRequest("compare-and-set needs a single leader per key: set home = true")
         values = [version.value for version in held.versions.values() if not version.tombstone]
         if values != ([body.expected] if body.HasField("expected") else []):
             raise Conflict(UNEXPECTED)

@@ -37,7 +37,9 @@ class Log:
 
     def _append(self, record: messages.Record) -> None:
         expected = self.applied.get(record.origin, 0) + 1
-        assert record.number == expected, f"{record.origin}: {expected} precedes {record.number}"
+        assert record.number == expected, (
+            f"expected write {expected} of {record.origin}, got {record.number}"
+        )
         self.applied[record.origin] = record.number
         self._records.setdefault(record.origin, []).append(record)
 

@@ -54,7 +54,7 @@ class Peer:
 
     def copied(self) -> None:
         """Record that the peer has acknowledged the last page of the snapshot."""
-        assert self.copying is not None, "it took a part of one"
+        assert self.copying is not None, "a snapshot transfer must be in progress"
         for origin, number in self.copying.upto.items():
             self.applied[origin] = max(number, self.applied.get(origin, 0))
             self.sent[origin] = max(number, self.sent.get(origin, 0))

@@ -37,34 +37,32 @@ class MultiLeaderSettings:
 
     mode: Mode = setting(
         Mode.ASYNC,
-        "async: a leader answers at once; certified: all agree first, and the first writer wins",
+        "async: acknowledge immediately; certified: agree on an order, first committer wins",
     )
     versions: Versions = setting(
         Versions.HLC,
-        "async: of concurrent writes hlc and lww keep the latest, by a hybrid or a wall clock; "
-        "dvv keeps all as siblings",
+        "async: conflict resolution; hlc (hybrid clock) and lww (wall clock) keep the "
+        "latest write, dvv keeps siblings",
     )
-    home: bool = setting(False, "async: each key has one leader that takes all its writes")
+    home: bool = setting(False, "async: forward all writes to a key to a single home leader")
     topology: Topology = setting(
-        Topology.ALL, "async: who tells whom at once: all, ring, or star around the first node"
+        Topology.ALL, "async: replication topology: all, ring, or star (first node is the hub)"
     )
-    causal: bool = setting(True, "async: a write waits for those that its leader had seen before")
+    causal: bool = setting(True, "async: apply a write only after the writes it depends on")
     relay_after_ns: int = setting(
-        500_000_000, "async: a leader that lags so long gets what it lacks from anybody"
+        500_000_000, "async: lag after which any peer relays a leader's missing writes"
     )
     log_entries_max: int = setting(
-        100_000, "async: writes of each leader kept for those that lag; past that they copy all"
+        100_000, "async: log entries kept per leader; peers further behind get a snapshot"
     )
-    copy_bytes_max: int = setting(64 * 1024, "async: bytes of such a copy in one message")
-    read: Read = setting(Read.LINEARIZABLE, "certified: what a read sees: linearizable, local")
+    copy_bytes_max: int = setting(64 * 1024, "async: maximum snapshot bytes per message")
+    read: Read = setting(Read.LINEARIZABLE, "certified: read consistency: linearizable, local")
     check_reads: bool = setting(
-        False, "certified: also refuse a write if its key has changed since its client read it"
+        False, "certified: also reject a write if its key changed since the client read it"
     )
-    heartbeat_ns: int = setting(50_000_000, "how often a node says that it is alive, and how far")
-    election_timeout_min_ns: int = setting(
-        300_000_000, "certified: shortest silence after which another node orders the writes"
-    )
-    election_timeout_max_ns: int = setting(600_000_000, "certified: longest such silence")
+    heartbeat_ns: int = setting(50_000_000, "how often a node sends a heartbeat with its progress")
+    election_timeout_min_ns: int = setting(300_000_000, "certified: minimum Raft election timeout")
+    election_timeout_max_ns: int = setting(600_000_000, "certified: maximum Raft election timeout")
 
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each invalid or inconsistent setting."""
@@ -109,8 +107,8 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
         return _certified(settings)
     if settings.home:
         return Promises(
-            "Each key has one leader, so no writes of it conflict; other leaders answer reads at "
-            "once and may be behind, and while its leader is away nobody can write the key.",
+            "Each key has one leader, so writes never conflict; reads at other leaders are "
+            "local and may be stale, and a key cannot be written while its leader is down.",
             one_order=True,
             durable=True,
             converges=True,
@@ -121,10 +119,10 @@ def promises(settings: MultiLeaderSettings, members: int) -> Promises:
     resolution = (
         "concurrent writes are kept as siblings"
         if siblings
-        else "of concurrent writes one stays and the others vanish, acknowledged or not"
+        else "last-write-wins discards all but one concurrent write, even if acknowledged"
     )
     return Promises(
-        f"Any leader answers at once, reads may be stale, and {resolution}.",
+        f"Any leader responds immediately, reads may be stale, and {resolution}.",
         keeps_siblings=siblings,
         supersedes=siblings,
         durable=siblings,
@@ -139,8 +137,8 @@ def _certified(settings: MultiLeaderSettings) -> Promises:
     local = settings.read is Read.LOCAL
     reads = "reads may be stale" if local else "a read sees every write acknowledged before it"
     return Promises(
-        "Any leader takes a write, all agree on the order, and one that had not seen the last "
-        f"write of its key is refused; {reads}.",
+        "Any leader accepts writes, all agree on their order, and a write that is not "
+        f"based on the latest version of its key is rejected; {reads}.",
         one_order=True,
         durable=True,
         fresh=not local,

@@ -1,4 +1,4 @@
-"""Snapshot transfer ("copies") to leaders that need writes that the log has dropped.
+"""Snapshot transfer to leaders that need writes that the log has dropped.
 
 A snapshot is the sender's state at one moment, and the receiver installs it atomically. Otherwise
 readers could see a write without the writes that it depends on.

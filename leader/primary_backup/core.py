@@ -64,7 +64,7 @@ class PrimaryBackupCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """Messages from non-members are ignored."""
-        assert isinstance(message, primary_backup_pb2.PrimaryBackupMessage), "of this backend"
+        assert isinstance(message, primary_backup_pb2.PrimaryBackupMessage), "wrong message type"
         self._now_ns = now.monotonic_ns
         if sender in self.replica.peers:
             self._peer_heard_ns[sender] = self._now_ns
@@ -86,7 +86,9 @@ class PrimaryBackupCore:
             self._submit_read(request_id, keys, body.consistency, request.deadline_ns)
         elif body.consistency != storage_pb2.CONSISTENCY_UNSPECIFIED:
             level = storage_pb2.Consistency.Name(body.consistency)
-            refusal = InvalidRequest(f"{level} is a level of reads; the mode is that of all writes")
+            refusal = InvalidRequest(
+                f"{level} is valid only for reads; writes follow the replication mode"
+            )
             self.replica.reply(request_id, refusal)
         else:
             primary = self._primary_for(request_id, request.deadline_ns)
@@ -176,7 +178,7 @@ class PrimaryBackupCore:
         if level == storage_pb2.CONSISTENCY_LOCAL:
             self.replica.reply(request_id, self.replica.read(keys))
         elif level == storage_pb2.CONSISTENCY_LEASE and not self._settings.fencing:
-            self.replica.reply(request_id, InvalidRequest("without fencing there is no lease"))
+            self.replica.reply(request_id, InvalidRequest("lease reads require fencing = true"))
         else:
             primary = self._primary_for(request_id, deadline_ns)
             if primary is not None:
@@ -191,7 +193,7 @@ class PrimaryBackupCore:
             error = NotLeader(self._known_primary(), self.replica.state.config_epoch)
             self.replica.reply(request_id, error)
         elif deadline_ns <= self._now_ns:
-            expired = Overloaded("the deadline passed before the node came to the request")
+            expired = Overloaded("the deadline passed before the node handled the request")
             self.replica.reply(request_id, expired)
         else:
             return self.primary
@@ -204,16 +206,18 @@ class PrimaryBackupCore:
         self._check_lease()  # it may have been replaced while it was paused
         node, state = self.replica.node, self.replica.state
         if body.WhichOneof("command") != "transfer_leadership":
-            return InvalidRequest("primary-backup has fixed members")
+            return InvalidRequest("primary-backup does not support membership changes")
         if self._settings.failover is not FailoverMode.MANUAL:
-            return InvalidRequest('primary-backup fails over by itself unless failover is "manual"')
+            return InvalidRequest(
+                'failover is automatic; to promote a standby, set failover = "manual"'
+            )
         successor = body.transfer_leadership.to or node
         if successor not in self.replica.members:
-            return InvalidRequest(f"{successor} is no member")
+            return InvalidRequest(f"{successor} is not a member of the cluster")
         response = control_pb2.CommandResponse(words=f"{node} is the primary")
         response.served.node = node
         if self.primary is not None and successor != node:
-            return InvalidRequest(f"{node} serves, and only a dead primary can be replaced")
+            return InvalidRequest(f"{node} is still serving; only a failed primary can be replaced")
         if successor != node:
             return NotLeader(successor, state.config_epoch)
         if self.primary is None:
@@ -221,7 +225,7 @@ class PrimaryBackupCore:
                 return NotLeader(state.primary, state.config_epoch)
             self.monitor.ordered = True
             replaces = "" if state.primary == node else f" to replace {state.primary}"
-            response.words = f"{node} asks for the votes{replaces}"
+            response.words = f"{node} is requesting votes{replaces}"
         return response
 
     # Messages.
@@ -314,7 +318,7 @@ class PrimaryBackupCore:
 
     def _become_primary(self, epoch: int) -> None:
         replica = self.replica
-        assert self.primary is None, "a primary gives no vote, so it is not promoted"
+        assert self.primary is None, "a primary does not vote, so it cannot be promoted"
         replica.counters.promotions += 1
         takes_over = replica.state.primary not in ("", replica.node)
         replica.save_state(config_epoch=epoch, primary=replica.node)

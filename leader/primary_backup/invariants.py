@@ -55,11 +55,11 @@ class PrimaryBackupInvariants:
 
     def started(self, node: NodeId, core: Core) -> None:
         """Check that a restarted node has not forgotten an epoch that it had exposed to others."""
-        assert isinstance(core, PrimaryBackupCore), "these are its invariants"
+        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
         self._checked[node] = (0, 0)
         assert self._void or core.replica.state.epoch >= self._epochs[node], (
-            f"Epochs do not go back: {node} had told epoch {self._epochs[node]} and restarted in "
-            f"{core.replica.state.epoch}"
+            f"Epochs do not go back: {node} had announced epoch {self._epochs[node]}, but "
+            f"restarted in epoch {core.replica.state.epoch}"
         )
 
     def submitted(self, node: NodeId, body: StorageRequest) -> None:
@@ -72,14 +72,14 @@ class PrimaryBackupInvariants:
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
         """Check the log; return what to check when the step is released."""
-        assert isinstance(core, PrimaryBackupCore), "these are its invariants"
+        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
         if self._void:
             return None
         self._register(node, core)
         for effect in effects if self._lossless else ():
             if isinstance(effect, Observe) and effect.event.HasField("log_truncated"):
                 assert not effect.event.log_truncated.acknowledged, (
-                    f"No acknowledged write is lost: {node} drops records that it knows to be "
+                    f"No acknowledged write is lost: {node} truncated records that it knows were "
                     "acknowledged"
                 )
         primary = core.primary
@@ -87,19 +87,21 @@ class PrimaryBackupInvariants:
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Check the epoch and the primary that others may now learn of."""
-        assert isinstance(core, PrimaryBackupCore), "these are its invariants"
-        assert isinstance(token, tuple), "the token is what stepped returned"
+        assert isinstance(core, PrimaryBackupCore), "expected a PrimaryBackupCore"
+        assert isinstance(token, tuple), "the token must come from this checker"
         if self._void:
             return
         epoch, leads = token
         assert epoch >= self._epochs[node], (
-            f"Epochs do not go back: {node} was in {self._epochs[node]} and is in {epoch}"
+            f"Epochs do not go back: {node} went from epoch {self._epochs[node]} to {epoch}"
         )
         self._epochs[node] = epoch
         if not leads or self._primaries.get(leads) == node:
             return
         first = self._primaries.setdefault(leads, node)
-        assert first == node, f"An epoch has one primary: {first} and {node} are that of {leads}"
+        assert first == node, (
+            f"An epoch has one primary: {first} and {node} are both primary in epoch {leads}"
+        )
         if self._lossless:
             self._holds_acknowledged(node, core, leads)
 
@@ -113,17 +115,15 @@ class PrimaryBackupInvariants:
         if not is_read(body):
             known = self._acknowledged.setdefault(index, epoch)
             assert known == epoch, (
-                f"One record per index: {_keys(body)} was acknowledged at {index} in "
-                f"epoch {epoch}, "
-                f"and another write there in epoch {known}"
+                f"One record per index: a write to {_keys(body)} was acknowledged at index "
+                f"{index} in epoch {epoch}, and another write at that index in epoch {known}"
             )
             self._acknowledged_index = max(self._acknowledged_index, index)
             return
         _, floor = self._read_floors.pop((node, id(body)), (body, 0))
         assert index >= floor, (
-            f"Reads of a primary see acknowledged writes: {node} read {_keys(body)} at "
-            f"index {index}, "
-            f"and the write at index {floor} had been acknowledged before it was asked"
+            f"Reads of a primary see acknowledged writes: {node} read {_keys(body)} at index "
+            f"{index}, but the write at index {floor} was acknowledged before the read began"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
@@ -142,8 +142,8 @@ class PrimaryBackupInvariants:
             seen = (log.data_at(index), log.epoch_at(index - 1))
             known = self._records.setdefault(key, seen)
             assert known == seen, (
-                f"Logs that agree somewhere agree before: record {index} of epoch {key[1]} is "
-                f"another on {node} than where it was first seen"
+                f"Logs that agree somewhere agree before: record {index} of epoch {key[1]} on "
+                f"{node} differs from the first copy seen"
             )
         self._checked[node] = (log.last_index, log.last_term)
 
@@ -151,8 +151,8 @@ class PrimaryBackupInvariants:
         log = core.replica.log
         for index, epoch in self._acknowledged.items():
             assert epoch >= leads or log.matches(index, epoch), (
-                f"No acknowledged write is lost: {node} is the primary of epoch {leads} without "
-                f"record {index} of epoch {epoch}, which was acknowledged"
+                f"No acknowledged write is lost: {node} is the primary of epoch {leads}, but "
+                f"lacks acknowledged record {index} of epoch {epoch}"
             )
 
 

@@ -76,7 +76,7 @@ class Primary:
         """
         replica = self.replica
         if len(self._unacknowledged) >= replica.settings.unacknowledged_records_max:
-            replica.reply(request_id, Overloaded("too many records wait for standbys"))
+            replica.reply(request_id, Overloaded("too many writes are waiting for standbys"))
             return
         for check in checks_of(body):
             if not self._holds(check):
@@ -170,7 +170,7 @@ class Primary:
         for request_id in self._answer_deadlines.due(now_ns):
             index, answer = self._answers.pop(request_id)
             if isinstance(answer, Conflict):
-                error = Overloaded("another write of the key still waits for standbys")
+                error = Overloaded("an earlier write to the key is still waiting for standbys")
                 self.replica.reply(request_id, error)
                 continue
             acks = sum(peer.match_index >= index for peer in self.standbys.values())
@@ -180,7 +180,7 @@ class Primary:
             waited_ns = now_ns - self._unacknowledged[0][1]
             if waited_ns >= after_ns:
                 self.alone = True
-                self._tell_needed(f"a write had waited for standbys for {waited_ns // 10**6} ms")
+                self._tell_needed(f"a write waited {waited_ns // 10**6} ms for standbys")
 
     def due_ns(self) -> int:
         """Return when this primary next has something to do."""
@@ -370,7 +370,7 @@ class Primary:
         waited_for = sum(peer.required for peer in self.standbys.values())
         if standby.required and silence_ns >= after_ns and waited_for > self._lossless_standbys:
             standby.required = False
-            self._tell_needed(f"{standby.node} was silent for {silence_ns // 10**6} ms")
+            self._tell_needed(f"{standby.node} did not respond for {silence_ns // 10**6} ms")
         elif (
             not standby.required
             and silence_ns < after_ns

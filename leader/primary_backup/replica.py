@@ -94,7 +94,7 @@ class Replica:
                 for key, data in saved.scan(SPACE)
             ]
         except (DecodeError, UnicodeDecodeError) as error:
-            raise CorruptStore(f"primary-backup state does not parse: {error}") from None
+            raise CorruptStore(f"cannot parse the stored primary-backup state: {error}") from None
         self.log.begin_at(checkpoint.index, checkpoint.history)
         self.log.load(records)
         if self.log.last_term > self.state.epoch:
@@ -104,7 +104,7 @@ class Replica:
         self.database.replace(checkpoint.index, keys)
         commit_index = int.from_bytes(saved.get(META, COMMIT_INDEX) or b"", "big")
         if not checkpoint.index <= commit_index <= self.log.last_index and commit_index:
-            raise CorruptStore(f"record {commit_index} was committed and is not in the log")
+            raise CorruptStore(f"record {commit_index} is committed but missing from the log")
         self._saved_commit_index = commit_index
         self.commit_index = checkpoint.index
         self.commit(max(commit_index, checkpoint.index))
@@ -113,7 +113,7 @@ class Replica:
         """Change the durable state before any later effect leaves."""
         for name, value in changes.items():
             setattr(self.state, name, value)
-        assert self.state.config_epoch <= self.state.epoch, "who follows an epoch has entered it"
+        assert self.state.config_epoch <= self.state.epoch, "config_epoch must not exceed epoch"
         data = self.state.SerializeToString()
         self.effects.append(Persist([Put(META, STATE, data)]))
 
@@ -158,7 +158,7 @@ class Replica:
     def commit(self, index: Index) -> None:
         """Apply the records up to ``index``."""
         assert self.commit_index <= index <= self.log.handed_index, (
-            "nothing is committed that is not on its way to disk"
+            "the commit index must not decrease or pass the last record sent to disk"
         )
         self.commit_index = index
         for record_index in range(self.database.applied_index + 1, index + 1):

@@ -73,37 +73,39 @@ class PrimaryBackupSettings:
     """
 
     mode: Mode = setting(
-        Mode.SEMI_SYNC, "standbys that a write waits for: sync all, semi_sync some, async none"
+        Mode.SEMI_SYNC, "standbys a write waits for: sync (all), semi_sync (some), async (none)"
     )
     semi_sync_standbys: int | None = setting(
-        None, "semi_sync: how many standbys; default: as many as are safe", 1
+        None, "semi_sync: standbys to wait for; default: enough to lose no writes", 1
     )
     async_after_ns: int | None = setting(
-        None, "semi_sync: longest wait for standbys; then async", "1s"
+        None, "semi_sync: fall back to async after waiting this long for standbys", "1s"
     )
     remove_standby_after_ns: int | None = setting(
-        None, "sync: silence after which a standby is left out", "1s"
+        None, "sync: stop waiting for a standby that is unresponsive this long", "1s"
     )
-    fencing: bool = setting(True, "nodes refuse a primary that has been replaced")
+    fencing: bool = setting(True, "nodes reject a primary that has been replaced")
     heartbeat_ns: int = setting(50_000_000, "how often a primary sends a heartbeat")
-    lease_ns: int = setting(300_000_000, "how long a primary serves without hearing a majority")
+    lease_ns: int = setting(
+        300_000_000, "how long a primary serves without contact with a majority"
+    )
     detection_timeout_ns: int = setting(
-        400_000_000, "silence after which a monitor suspects the primary"
+        400_000_000, "time without heartbeats after which the primary is suspected"
     )
     failover: FailoverMode = setting(
         FailoverMode.AUTOMATIC,
-        "who replaces a dead primary: automatic monitors, manual an operator",
+        "how a failed primary is replaced: automatic, or manual (by an operator)",
     )
-    promotion_delay_ns: int = setting(0, "time from the promotion of a standby until it serves")
+    promotion_delay_ns: int = setting(0, "delay before a promoted standby starts serving")
     priority: str = setting("", 'preferred primaries, best first: "n1, n2"')
     default_read: DefaultRead = setting(
-        DefaultRead.PRIMARY, "which node answers a read by default: primary, or any (local)"
+        DefaultRead.PRIMARY, "where reads are served by default: primary, or local (any node)"
     )
-    log_records_max: int = setting(10_000, "records kept for standbys that were away")
-    replicate_records_max: int = setting(1024, "records in one message to a standby")
-    replicate_bytes_max: int = setting(1024 * 1024, "bytes in one message to a standby")
+    log_records_max: int = setting(10_000, "log records kept for lagging standbys")
+    replicate_records_max: int = setting(1024, "maximum records per message to a standby")
+    replicate_bytes_max: int = setting(1024 * 1024, "maximum bytes per message to a standby")
     unacknowledged_records_max: int = setting(
-        65_536, "unacknowledged records; with more, writes are refused"
+        65_536, "maximum unacknowledged records; further writes are rejected"
     )
 
     def problems(self, members: int) -> Iterable[str]:
@@ -127,7 +129,7 @@ class PrimaryBackupSettings:
             ("remove_standby_after_ns", Mode.SYNC),
         ):
             if getattr(self, name) is not None and self.mode is not mode:
-                yield f'{name.removesuffix("_ns")} is set, expected mode = "{mode.value}" with it'
+                yield f'{name.removesuffix("_ns")} is set, but requires mode = "{mode.value}"'
         needed_ns = HEARTBEATS_PER_LEASE_MIN * self.heartbeat_ns
         if self.lease_ns < needed_ns:
             yield (
@@ -212,32 +214,32 @@ def _sentence(settings: PrimaryBackupSettings) -> str:
     needed = settings.semi_sync_standbys
     read = "reads may be stale" if settings.default_read is DefaultRead.LOCAL else ""
     if settings.mode is Mode.ASYNC:
-        text = "A failover loses the acknowledged writes that no standby had yet"
+        text = "A failover loses the acknowledged writes that no standby has received yet"
         if settings.fencing:
-            text += ", and a primary cut off from the majority goes on for its lease at most"
+            text += ", and a primary isolated from the majority stops when its lease expires"
         else:
-            text += ", and a primary cut off from the others goes on acknowledging beside the new"
+            text += ", and an isolated primary keeps acknowledging writes (split brain)"
     elif not settings.fencing:
         text = (
-            "A primary that the others have replaced may go on acknowledging with those who still "
-            "hear it, and what it acknowledged is lost"
+            "A replaced primary may keep acknowledging writes with the standbys that it can "
+            "still reach (split brain), and those writes are lost"
         )
     elif settings.async_after_ns is not None:
         text = (
-            "An acknowledged write survives a failover unless standbys had been slow for "
-            f"{_ms(settings.async_after_ns)}: then the primary acknowledges alone"
+            "An acknowledged write survives a failover unless the standbys were slow for "
+            f"{_ms(settings.async_after_ns)} and the primary fell back to async"
         )
     elif needed is not None:
         text = (
             f"An acknowledged write is on {needed} standby{'s' if needed > 1 else ''}, and "
-            "survives a failover if every majority of the nodes includes one of its holders"
+            "survives a failover if every majority of the nodes includes a copy"
         )
     else:
         text = "An acknowledged write survives the loss of any minority of the nodes"
         if not read:
-            text += ", and reads and writes are linearizable on clocks that run alike"
+            text += ", and reads and writes are linearizable if clocks run at similar rates"
     if settings.failover is FailoverMode.MANUAL:
-        text += "; nobody but an operator replaces a dead primary"
+        text += "; only an operator can replace a failed primary"
     return f"{text}; {read}." if read else f"{text}."
 
 

@@ -2,9 +2,9 @@
 
 Begin with ``log`` and ``state_machine``, then read ``core`` (the roles), ``election``, ``leader``
 and ``follower``. The other modules have one subject each: ``progress``, ``reads``, ``lease``,
-``commands``, ``membership``, ``snapshots``, ``compaction``, ``deadlines``. ``replica`` is what a
-node has in every role; ``invariants`` says what must hold at every step. Messages and disk format
-are in ``protos/leader/v1/raft.proto``. "Raft §" is the paper (Ongaro and Ousterhout, 2014),
+``commands``, ``membership``, ``snapshots``, ``compaction``, ``deadlines``. ``replica`` is the state
+common to all roles; ``invariants`` says what must hold at every step. Messages and disk format are
+in ``protos/leader/v1/raft.proto``. "Raft §" is the paper (Ongaro and Ousterhout, 2014),
 "dissertation §" is Ongaro's of the same year.
 
 The host's duties are in ``replication.protocol``. Two of them carry this package:
@@ -47,8 +47,8 @@ Guarantees, as long as a majority can talk and at most a minority of disks is lo
 Differences from the paper, and why:
 
 * Pre-vote (dissertation §9.6), and no vote within an election timeout of hearing a leader (§4.2.3).
-  A request has the sender's term in the header and the campaign's term beside it, so a pre-vote
-  request does not raise anybody's term.
+  A request has the sender's term in the header and the campaign's term in its body, so a pre-vote
+  request raises no node's term.
 * A refused AppendEntries names the last entry that can still match, and the leader skips whole
   terms too, as etcd does. The paper sketches only the follower's half (§5.3).
 * Heartbeats continue while appends are in flight, and every AppendEntries has the number of a read

@@ -1,4 +1,4 @@
-"""An operator's commands to a leader: other members, or another leader (dissertation §3.10, §4)."""
+"""Operator commands: membership changes and leadership transfer (dissertation §3.10, §4)."""
 
 from collections.abc import Callable
 from dataclasses import dataclass
@@ -21,7 +21,7 @@ from replication.v1 import control_pb2, event_pb2, storage_pb2
 
 @dataclass(slots=True)
 class Transfer:
-    """A leadership that is being handed over; without a request if the leader was removed."""
+    """A leadership transfer in progress; it has no request if the leader was removed."""
 
     to: NodeId
     request_id: RequestId | None
@@ -34,9 +34,9 @@ class OperatorCommands:
 
     Members change one command at a time, and only once an entry of the leader's own term is
     committed: before that it does not know which configurations are. A new voter first joins as a
-    learner (dissertation §4.2.1) and catches up in rounds (``Change.caught_up``). Then comes joint
+    learner (dissertation §4.2.1) and catches up in rounds (``membership``). Then comes joint
     consensus (§4.3): an entry with both sets of voters and, once that is committed, one with the
-    new set. A leader that finds a joint configuration in its log completes it, whoever began it.
+    new set. A leader that finds a joint configuration in its log completes that change.
 
     A leader that is not in the new configuration leads until that is committed (§4.2.2). It counts
     majorities without itself, and then asks the follower with the longest log to stand for
@@ -68,12 +68,14 @@ class OperatorCommands:
         """Begin a command. ``ready``: an entry of this leader's term is committed."""
         kind = request.WhichOneof("command")
         if not ready or self.transfer is not None or self._changing:
-            busy = Overloaded("the leader is new, hands over, or changes members: try again")
+            busy = Overloaded(
+                "the leader is new, or a transfer or membership change is in progress: try again"
+            )
             self._replica.reply(request_id, busy)
         elif kind == "transfer_leadership":
             self._begin_transfer(request_id, request.transfer_leadership.to)
         else:
-            assert kind in ("add_member", "remove_member", "replace_member"), "others are refused"
+            assert kind in ("add_member", "remove_member", "replace_member"), "unknown command"
             change = plan(
                 request_id, deadline_ns, getattr(request, kind), self._replica.configuration
             )
@@ -95,17 +97,17 @@ class OperatorCommands:
 
     def _begin_transfer(self, request_id: RequestId | None, to: NodeId) -> None:
         replica = self._replica
-        voters = [each for each in replica.configuration.voters if each != replica.node]
+        voters = [node for node in replica.configuration.voters if node != replica.node]
         if to == replica.node:
-            assert request_id is not None, "a leader that leaves hands over to somebody else"
-            self._done(request_id, f"{to} leads already")
+            assert request_id is not None, "a removed leader must transfer to another node"
+            self._done(request_id, f"{to} is already the leader")
             return
         if not to and voters:
-            followers = [self._followers[each] for each in voters]
-            to = max(followers, key=lambda each: (each.match_index, each.heard_ns)).node
+            followers = [self._followers[node] for node in voters]
+            to = max(followers, key=lambda peer: (peer.match_index, peer.heard_ns)).node
         if to not in voters:
             if request_id is not None:
-                words = f"{to!r} cannot lead; it would have to be one of {', '.join(voters)}"
+                words = f"{to!r} cannot become leader; choose one of {', '.join(voters)}"
                 replica.reply(request_id, InvalidRequest(words))
             return
         # Given up after an election timeout (§3.10), since writes are refused until then.
@@ -159,12 +161,17 @@ class OperatorCommands:
         if not committed:
             pass
         elif configuration.is_joint:
-            # Completed by whoever leads (§4.3).
+            # Any leader completes a joint configuration (§4.3).
             self._append(Configuration(configuration.voters, (), configuration.learners))
         elif self.change is not None:
             self._tend_change(self.change, configuration)
         if self.change is not None and replica.now_ns >= self.change.deadline_ns:
-            self._fail(self.change, "it goes on" if self._changing_in_log else "it was not begun")
+            self._fail(
+                self.change,
+                "the membership change timed out, but is still in progress"
+                if self._changing_in_log
+                else "the membership change timed out before it started",
+            )
 
     @property
     def _changing_in_log(self) -> bool:
@@ -186,7 +193,7 @@ class OperatorCommands:
             last_index = replica.log.last_index
             if not change.caught_up(follower.match_index, last_index, replica.now_ns, enough_ns):
                 if change.hopeless:
-                    self._fail(change, f"{change.joins} does not catch up and stays a learner")
+                    self._fail(change, f"{change.joins} did not catch up and remains a learner")
                 return
         self._append(next_step(change, now))
 

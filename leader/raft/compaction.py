@@ -1,4 +1,4 @@
-"""Snapshots take the place of old log entries, on the node and at followers (dissertation §5, §7).
+"""Log compaction: snapshots replace old entries, locally and on followers (dissertation §5, §7).
 
 Everything is done in small steps some milliseconds apart, so that neither a large state nor a long
 log delays clients and peers.
@@ -18,7 +18,7 @@ from replication.v1 import event_pb2
 def advance(replica: Replica, follower: Progress, round_number: int, announce: bool) -> None:
     """Send as much of a snapshot as flow control allows; first ask how much the follower has."""
     newest = replica.snapshots.complete
-    assert newest is not None, "a log is compacted behind a snapshot only"
+    assert newest is not None, "a compacted log must have a snapshot"
     install = follower.install
     silent_ns = replica.now_ns - follower.heard_ns
     if install is None or (
@@ -46,7 +46,7 @@ def _message(replica: Replica, install: Install, round_number: int) -> raft_pb2.
 
 
 def tell_sent(replica: Replica, to: NodeId, install: Install) -> None:
-    """Observe that a follower has installed a snapshot."""
+    """Emit the event that a follower has installed a snapshot."""
     replica.counters.snapshots_sent += 1
     event = event_pb2.SnapshotSent(
         to=to,
@@ -67,9 +67,9 @@ def needed_from(replica: Replica, followers: Iterable[Progress]) -> Index | None
     return min(
         (
             index
-            for each in followers
-            if replica.now_ns - each.heard_ns < silent_ns
-            and (index := each.needed_from) >= replica.log.start_index
+            for progress in followers
+            if replica.now_ns - progress.heard_ns < silent_ns
+            and (index := progress.needed_from) >= replica.log.start_index
         ),
         default=None,
     )

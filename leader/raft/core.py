@@ -1,4 +1,4 @@
-"""The Raft core: what comes in, which role handles it, and the changes of role (Raft figure 4).
+"""The Raft core: dispatches inputs to the current role, and changes roles (Raft figure 4).
 
                     times out                  would win               wins
     Follower ──────────────────▶ pre-candidate ────────▶ candidate ────────▶ leader
@@ -72,22 +72,22 @@ class RaftCore:
         self._peer_heard_ns: dict[NodeId, int] = {}
         self._told: event_pb2.RoleChanged | None = None
 
-    # The seam.
+    # The ``Core`` interface.
 
     @property
     def known_leader(self) -> NodeId:
-        """Who leads the present term, as far as this node knows; empty: nobody."""
+        """The leader of the current term as far as this node knows; empty if unknown."""
         return self._known_leader
 
     @property
     def has_heard_leader(self) -> bool:
-        """Whether a leader may rely on this node, in this life or the one before."""
+        """Whether a leader may rely on this node, now or from before a restart."""
         return self._leader_heard_ns is not None
 
     def start(self, now: Instant, saved: Saved, *, led: bool = True) -> list[Effect]:
         """See ``Core``. Raises CorruptStore when the saved state contradicts itself.
 
-        ``led=False``: nobody can have led this state yet, whatever its term.
+        ``led=False``: this state cannot have had a leader yet, whatever its term.
         """
         self._begin(now)
         self.requests = NodeRequests(self.replica, begin_life(saved, now.wall_ns))
@@ -112,7 +112,7 @@ class RaftCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """See ``Core``. Accepts any sender: it may be a member that this node does not know yet."""
-        assert isinstance(message, raft_pb2.RaftMessage), "the host delivers the backend's messages"
+        assert isinstance(message, raft_pb2.RaftMessage), "expected a RaftMessage"
         if now is not self.replica.now:  # all inputs of a turn share one instant
             self._begin(now)
         if sender != self.replica.node:
@@ -136,7 +136,7 @@ class RaftCore:
             keys = tuple(body.reads)
             self._submit_read(request_id, keys, body.consistency, request.deadline_ns)
         elif body.consistency == storage_pb2.CONSISTENCY_LOCAL:
-            refusal = InvalidRequest("LOCAL is a level of reads; every write is linearizable")
+            refusal = InvalidRequest("LOCAL is valid only for reads; writes are linearizable")
             self.replica.reply(request_id, refusal)
         else:
             leader = self._leader_for(request_id, request.deadline_ns)
@@ -145,7 +145,7 @@ class RaftCore:
         return self.replica.take_effects()
 
     def stand(self, now: Instant) -> list[Effect]:
-        """Stand for election at once, for a state that nobody can have led yet."""
+        """Start an election immediately; only for a state that cannot have had a leader yet."""
         self._begin(now)
         if self.replica.may_campaign:
             self._campaign(pre_vote=self._settings.pre_vote)
@@ -209,7 +209,7 @@ class RaftCore:
         return [LogProgress(members, log.term_at(log.handed_index), log.handed_index)]
 
     def ballot(self, entries: int) -> Ballot:
-        """Return the vote, the election timer and the last entries, for whoever looks on."""
+        """Return the vote, the election timer and the last entries, for the live view."""
         waits = self.leader is None and self.replica.may_campaign
         return ballot_of(self.replica, self._election_due_ns if waits else None, entries)
 
@@ -244,7 +244,7 @@ class RaftCore:
             leader.submit_read(request_id, keys, deadline_ns)
 
     def _leader_for(self, request_id: RequestId, deadline_ns: int) -> Leader | None:
-        """Return this node's leadership; if it has none, refuse the request."""
+        """Return the leader role if it can serve the request; otherwise reply with an error."""
         if self.leader is not None:
             # After a pause the clock may show, before any message does, that leadership has ended.
             # What is refused here has certainly not happened.
@@ -254,7 +254,7 @@ class RaftCore:
             error = NotLeader(self._known_leader, self.replica.term)
             self.replica.reply(request_id, error)
         elif deadline_ns <= self._now_ns:
-            late = Overloaded("the deadline passed before the node came to the request")
+            late = Overloaded("the deadline passed before the node handled the request")
             self.replica.reply(request_id, late)
         else:
             return self.leader
@@ -318,7 +318,7 @@ class RaftCore:
         heeds = request.pre_vote or self._settings.check_quorum
         if heeds and not request.transfer and self._hears_leader():
             # Dissertation §4.2.3: a node that cannot hear the leader must not depose it for those
-            # that can. So its term is ignored too. A pre-candidate is told, so that it gives up.
+            # that can. So its term is ignored too. A pre-candidate gets a refusal, so it gives up.
             if request.pre_vote:
                 cast(replica, candidate, request, granted=False)
             return
@@ -426,7 +426,7 @@ class RaftCore:
         self._tell_role()
 
     def _check_quorum(self) -> None:
-        assert self.leader is not None, "only a leader counts on followers"
+        assert self.leader is not None, "only a leader checks its quorum"
         if not self.leader.has_quorum(self._now_ns):
             self._become_follower(self.replica.term, "")
 
@@ -438,7 +438,7 @@ class RaftCore:
         self._election_due_ns = self._now_ns + self._election_timeout_ns
 
     def _tell_role(self) -> None:
-        """Observe the role, the term and the known leader if any of them changed."""
+        """Emit an event if the role, the term or the known leader changed."""
         role = role_of(self.replica, self.leader, self.candidacy)
         state = event_pb2.RoleChanged(role=role, term=self.replica.term, leader=self._known_leader)
         if state != self._told:
@@ -447,5 +447,5 @@ class RaftCore:
 
 
 def create(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
-    """Make a node of a cluster; see ``Backend.create``."""
+    """Create a Raft node; see ``Backend.create``."""
     return RaftCore(membership, settings, rng)

@@ -1,4 +1,4 @@
-"""Requests that time runs out for."""
+"""Deadline tracking for pending requests."""
 
 from collections.abc import Container
 from heapq import heappop, heappush
@@ -12,9 +12,9 @@ GRAIN_NS = 1_000_000
 def earliest(*moments_ns: int | None) -> int | None:
     """Return the earliest of the given moments, None if there is none."""
     first_ns: int | None = None
-    for each_ns in moments_ns:
-        if each_ns is not None and (first_ns is None or each_ns < first_ns):
-            first_ns = each_ns
+    for moment_ns in moments_ns:
+        if moment_ns is not None and (first_ns is None or moment_ns < first_ns):
+            first_ns = moment_ns
     return first_ns
 
 

@@ -1,4 +1,4 @@
-"""Votes: one round seen from the candidate, and who gets the vote of a node (Raft §5.2, §5.4.1)."""
+"""Leader election: the candidate's vote count, and the rules for voting (Raft §5.2, §5.4.1)."""
 
 from leader.raft.membership import Tally
 from leader.raft.replica import Replica
@@ -14,7 +14,7 @@ class Candidacy:
 
     A campaign has two rounds of the same message (pre-vote, dissertation §9.6). The first asks
     "would you vote for me in the next term?" and changes nothing anywhere. Only a node that would
-    win enters the term and asks in earnest, so a node back from a partition does not depose a
+    win enters the term and requests real votes, so a node back from a partition does not depose a
     healthy leader.
 
     Requests are repeated every heartbeat until they are answered (Raft §5.1), so that a lost
@@ -66,7 +66,9 @@ def may_vote(replica: Replica, candidate: NodeId, request: raft_pb2.RequestVote)
     A node votes once per term (Raft §5.2), and only for a log at least as up-to-date as its own, so
     that the leader has every committed entry (Raft §5.4.1).
     """
-    assert request.campaign_term >= replica.term, "older campaigns are refused before"
+    assert request.campaign_term >= replica.term, (
+        "requests from older terms must be rejected earlier"
+    )
     if request.campaign_term == replica.term and replica.vote not in ("", candidate):
         return False
     return replica.log.is_up_to_date(request.last_log_index, request.last_log_term)

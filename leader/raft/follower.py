@@ -7,7 +7,7 @@ from replication.protocol import NodeId, Persist
 
 
 def follow(replica: Replica, leader: NodeId, append: raft_pb2.AppendEntries) -> None:
-    """Take an AppendEntries of the present term's leader, and answer.
+    """Handle an AppendEntries from the leader of the current term, and respond.
 
     The answer is listed after the write of the entries, so success means stored. Entries that an
     earlier copy of the message brought are written even earlier.
@@ -36,7 +36,7 @@ def follow(replica: Replica, leader: NodeId, append: raft_pb2.AppendEntries) -> 
 
 
 def refuse(replica: Replica, sender: NodeId) -> None:
-    """Tell a leader of an older term our term, so that it steps down (Raft §5.1)."""
+    """Send the current term to a stale leader, so that it steps down (Raft §5.1)."""
     result = raft_pb2.AppendEntriesResult()
     replica.send(sender, raft_pb2.RaftMessage(term=replica.term, append_entries_result=result))
 
@@ -44,8 +44,8 @@ def refuse(replica: Replica, sender: NodeId) -> None:
 def _append(replica: Replica, append: raft_pb2.AppendEntries) -> Index:
     """Append the missing entries and return the index of the message's last entry.
 
-    Only a conflict cuts the log: a late copy of a short message must not drop what a longer one
-    brought (Raft figure 2, receiver rule 3: "if an existing entry conflicts").
+    Only a conflict truncates the log: a delayed short message must not drop entries from a longer
+    one (Raft figure 2, receiver rule 3: "if an existing entry conflicts").
     """
     log = replica.log
     index = append.prev_log_index
@@ -63,7 +63,7 @@ def _append(replica: Replica, append: raft_pb2.AppendEntries) -> Index:
 
 
 def install(replica: Replica, leader: NodeId, request: raft_pb2.InstallSnapshot) -> None:
-    """Take a chunk of a snapshot, and install the snapshot if it was the last (dissertation §5).
+    """Accept a snapshot chunk, and install the snapshot if it was the last (dissertation §5).
 
     The answer says how many chunks are durable here. A leader that does not know, after a restart
     or an election, asks first and continues from there.

@@ -2,15 +2,15 @@
 
 It also checks that terms do not go back; that a node votes once in a term; that it forgets nothing
 it has let others know; that a leader counts only stored entries; that a majority stores what is
-committed, and only that is acknowledged; that only a conflict cuts a log; that a linearizable read
-sees every write acknowledged before it was asked (dissertation §6.4); and that a snapshot equals
-the committed entries it covers (§5).
+committed, and only that is acknowledged; that only a conflict truncates a log; that a linearizable
+read sees every write acknowledged before it was asked (dissertation §6.4); and that a snapshot
+equals the committed entries it covers (§5).
 
 Only what a step changed is checked, so simulations stay fast. A decision that waits for the disk
 may be lost in a crash without harm. So votes, leaderships and commits count from the moment they
 are *released* to others, entries from the moment they are in memory.
 
-A violation raises AssertionError with the property's name, the nodes and the places.
+A violation raises AssertionError with the property's name, the nodes and the log positions.
 """
 
 from collections import deque
@@ -97,10 +97,10 @@ class CommittedState:
         held = dict(machine.items())
         for key in self._history:
             assert held.pop(key, None) == self.version_at(key, index), (
-                f"A snapshot equals the log that it stands for (dissertation §5): {node} has one "
-                f"at {index} in which {key} is not what was committed"
+                "A snapshot equals the log that it stands for (dissertation §5): in the snapshot "
+                f"of {node} at index {index}, {key} differs from the committed value"
             )
-        assert not held, f"the snapshot of {node} at {index} holds keys that nobody wrote"
+        assert not held, f"the snapshot of {node} at {index} has keys that were never written"
 
 
 # What others may rely on once it is released: term, vote, whether the node leads, commit index,
@@ -110,7 +110,7 @@ Token: TypeAlias = tuple[Term, NodeId, bool, Index, Index, Term, Index]
 
 @dataclass(slots=True)
 class Step:
-    """What to check of a step when it is released."""
+    """The state to check once a step's effects have left the node."""
 
     token: Token
     # The committed entries and the first one's index. Copied, as the log may be compacted first.
@@ -121,12 +121,12 @@ class Step:
 
 @dataclass(slots=True)
 class _Seen:
-    """What was seen of one life of a node."""
+    """The observed state of a node since it last started."""
 
     checked_index: Index = 0  # entries up to here are registered
     truncated: int = 0
     led_term: Term = 0  # the term in which it was last seen to lead
-    truncated_then: int = 0
+    truncated_at_election: int = 0
     told: Token | None = None  # the last one
     commit_index: Index = 0  # in memory
     snapshot_index: Index = 0
@@ -141,7 +141,7 @@ class _Entry:
 
 @dataclass(slots=True)
 class _Known:
-    """What is known of a node for ever, across crashes."""
+    """The state that a node has exposed to others, which must survive crashes."""
 
     term: Term = 0
     votes: dict[Term, NodeId] = field(default_factory=dict)
@@ -185,20 +185,20 @@ class RaftInvariants:
     def clock_runs(self, node: NodeId, ppm: int) -> None:
         """Note whether clocks keep within the bound that leases need (dissertation §6.4.1)."""
         self._clock_ppm[node] = ppm
-        rates = [1_000_000 + each for each in self._clock_ppm.values()]
+        rates = [1_000_000 + node_ppm for node_ppm in self._clock_ppm.values()]
         if max(rates) > min(rates) * (1 + self._drift_max):
             self._leases_hold = False
 
     def replaced(self, node: NodeId) -> None:
-        """The node goes on with another core, made of what it had."""
+        """Note that the node continues with a new core, built from its previous state."""
         self._seen[node] = _Seen()
 
     def absent(self, node: NodeId) -> None:
-        """Check that a restarted node without this log had let nobody know of one."""
+        """Check that a node that restarts without this log had never announced a term in it."""
         known = self._known[node]
         assert self._void or not known.term, (
-            f"Terms do not go back (Raft §5.1): {node} had told term {known.term} and knows none "
-            f"after a restart"
+            f"Terms do not go back (Raft §5.1): {node} had announced term {known.term}, but "
+            "has no term after a restart"
         )
         known.steps.clear()
 
@@ -207,7 +207,7 @@ class RaftInvariants:
 
         What else is on its disk may show that entries up to ``durable_index`` were committed.
         """
-        assert isinstance(core, RaftCore), "these are the invariants of RaftCore"
+        assert isinstance(core, RaftCore), "expected a RaftCore"
         self._seen[node] = _Seen()
         if self._void:
             return
@@ -219,22 +219,22 @@ class RaftInvariants:
                 self._commits(node, step.token[0], index, data)
         known.steps.clear()
         assert replica.term >= known.term, (
-            f"Terms do not go back (Raft §5.1): {node} had told term {known.term} and restarted "
-            f"in term {replica.term}"
+            f"Terms do not go back (Raft §5.1): {node} had announced term {known.term}, but "
+            f"restarted in term {replica.term}"
         )
         vote = known.votes.get(replica.term, replica.vote)
         assert vote in ("", replica.vote), (
             f"Votes are durable (Raft §5.2): {node} voted for {vote} in term {replica.term} "
-            f"and has forgotten it in a restart"
+            f"and lost that vote in a restart"
         )
         index, term = known.last
         log = replica.log
         # A leader of a later term may have overwritten it, in a step that was not released.
         in_snapshot = index <= replica.snapshots.index
         assert in_snapshot or log.matches(index, term) or replica.term > known.term, (
-            f"Entries are durable before they are answered (Raft figure 2): {node} had let out "
-            f"entry {index} of term {term}, and its log ends at {log.last_index} of term "
-            f"{log.last_term} after a restart"
+            f"Entries are durable before they are answered (Raft figure 2): {node} had "
+            f"acknowledged or sent entry {index} of term {term}, but after a restart its log "
+            f"ends at {log.last_index} of term {log.last_term}"
         )
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
@@ -257,7 +257,7 @@ class RaftInvariants:
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Step | None:
         """Check the log; return what to check when the step is released."""
-        assert isinstance(core, RaftCore), "these are the invariants of RaftCore"
+        assert isinstance(core, RaftCore), "expected a RaftCore"
         if self._void:
             return None
         replica = core.replica
@@ -272,10 +272,10 @@ class RaftInvariants:
             seen.checked_index = min(seen.checked_index, replica.commit_index)
         if core.leader is not None:
             if seen.led_term != replica.term:
-                seen.led_term, seen.truncated_then = replica.term, truncated
-            assert seen.truncated_then == truncated, (
-                f"Leader Append-Only (Raft §5.3): {node} cut its log while it led "
-                f"term {replica.term}"
+                seen.led_term, seen.truncated_at_election = replica.term, truncated
+            assert seen.truncated_at_election == truncated, (
+                f"Leader Append-Only (Raft §5.3): {node} truncated its log as leader of term "
+                f"{replica.term}"
             )
             self._counts_what_is_stored(node, core.leader)
         last_index = log.last_index
@@ -286,18 +286,18 @@ class RaftInvariants:
         open_changes = replica.configurations.open_changes
         assert open_changes <= 1, (
             f"One change at a time (dissertation §4.1): {node} has {open_changes} configurations "
-            f"behind the last one that is committed"
+            f"after the last committed one"
         )
         commit_index, snapshots = replica.commit_index, replica.snapshots
         last = (last_index, log.last_term, snapshots.index)
-        told = (replica.term, replica.vote, leads, commit_index, *last)
-        if told == seen.told:
+        exposed = (replica.term, replica.vote, leads, commit_index, *last)
+        if exposed == seen.told:
             return None
-        seen.told = told
+        seen.told = exposed
         # Entries that came with a snapshot are not in the log.
         first = max(seen.commit_index, log.start_index) + 1
         committed = [log.data_at(index) for index in range(first, commit_index + 1)]
-        step = Step(told, first, committed, None)
+        step = Step(exposed, first, committed, None)
         seen.commit_index = commit_index
         if snapshots.index != seen.snapshot_index:
             seen.snapshot_index, step.snapshot = snapshots.index, snapshots.complete
@@ -306,18 +306,18 @@ class RaftInvariants:
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Check the vote, leadership and commits that others may now learn of."""
-        assert isinstance(core, RaftCore), "these are the invariants of RaftCore"
-        assert isinstance(token, Step), "the token is what stepped returned"
+        assert isinstance(core, RaftCore), "expected a RaftCore"
+        assert isinstance(token, Step), "the token must come from this checker"
         if self._void:
             return
         term, vote, leads, commit_index, last_index, last_term, _ = token.token
         known = self._known[node]
-        assert known.steps.popleft() is token, "steps leave in order"
+        assert known.steps.popleft() is token, "steps must be released in order"
         known.last = (last_index, last_term)
         if leads and commit_index > known.committed:
             self._majority_stores(node, core, commit_index)
         assert term >= known.term, (
-            f"Terms do not go back (Raft §5.1): {node} was in term {known.term} and is in {term}"
+            f"Terms do not go back (Raft §5.1): {node} went from term {known.term} to {term}"
         )
         known.term = term
         if vote:
@@ -331,8 +331,9 @@ class RaftInvariants:
         for index, data in enumerate(token.committed, token.first):
             self._commits(node, term, index, data)
         assert commit_index <= len(self._committed), (
-            f"A snapshot stands for what was committed (dissertation §5): {node} has one that ends "
-            f"at {commit_index}, and only {len(self._committed)} entries were"
+            "A snapshot stands for what was committed (dissertation §5): the snapshot of "
+            f"{node} ends at {commit_index}, but only {len(self._committed)} entries were "
+            "committed"
         )
         known.committed = max(known.committed, commit_index)
         if token.snapshot is not None:
@@ -342,12 +343,12 @@ class RaftInvariants:
         """Check that a read is fresh; its value is checked in the history."""
         if self._void or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
-        assert not isinstance(body, control_pb2.CommandRequest), "a command gets its own response"
+        assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"
         index = result.served.log_index
         if not is_read(body):
             assert index <= self._seen[node].commit_index, (
                 f"A write is committed before it is acknowledged (Raft §5.3): {node} acknowledged "
-                f"entry {index} and had committed {self._seen[node].commit_index}"
+                f"entry {index}, but its commit index was {self._seen[node].commit_index}"
             )
             self._acknowledged_index = max(self._acknowledged_index, index)
             return
@@ -356,8 +357,8 @@ class RaftInvariants:
             return
         assert index >= floor, (
             f"Linearizable reads see acknowledged writes (dissertation §6.4): {node} read "
-            f"{', '.join(keys_of(body))} at index {index}, and the write at index "
-            f"{floor} had been acknowledged before it was asked"
+            f"{', '.join(keys_of(body))} at index {index}, but the write at index {floor} was "
+            "acknowledged before the read began"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
@@ -373,15 +374,15 @@ class RaftInvariants:
             assert follower.match_index <= stored.last[0] or stored.term > leader.term, (
                 f"An entry is durable before it is acknowledged (Raft figure 2): {node} counts "
                 f"entries up to {follower.match_index} as stored at {follower.node}, whose disk "
-                f"holds them up to {stored.last[0]}"
+                f"has them only up to {stored.last[0]}"
             )
 
     def _majority_stores(self, node: NodeId, core: RaftCore, index: Index) -> None:
-        stored = {each: known.last[0] for each, known in self._known.items()}
+        stored = {node: known.last[0] for node, known in self._known.items()}
         configurations = core.replica.configurations.possible()
-        assert any(each.reached(stored) >= index for each in configurations), (
-            f"A majority stores what is committed (Raft §5.3): {node} committed entry {index}, and "
-            f"the disks end at {stored}"
+        assert any(configuration.reached(stored) >= index for configuration in configurations), (
+            f"A majority stores what is committed (Raft §5.3): {node} committed entry "
+            f"{index}, but the logs on disk end at {stored}"
         )
 
     def _register(self, node: NodeId, core: RaftCore, first: Index, last: Index) -> None:
@@ -395,9 +396,9 @@ class RaftInvariants:
                 entries[index, term] = _Entry(data, previous_term, node)
             else:
                 assert known.previous_term == previous_term, (
-                    f"Log Matching (Raft §5.3): {known.node} and {node} hold entry {index} of "
-                    f"term {term}, but before it one of term {known.previous_term} and "
-                    f"one of term {previous_term}"
+                    f"Log Matching (Raft §5.3): {known.node} and {node} both have entry {index} of "
+                    f"term {term}, but their previous entries have terms {known.previous_term} and "
+                    f"{previous_term}"
                 )
                 assert known.data is data or known.data == data, (
                     f"Log Matching (Raft §5.3): entry {index} of term {term} differs between "
@@ -429,7 +430,7 @@ class RaftInvariants:
                 f"{_words(expected)}, and {node} applies {_words(data)}"
             )
             return
-        assert index == len(committed) + 1, f"{node} commits {index} without what is before it"
+        assert index == len(committed) + 1, f"{node} committed entry {index} before an earlier one"
         committed.append((data, term))
         self._state.commit(index, data)
         if newest is not None and newest[0] > term:
@@ -457,8 +458,8 @@ def _only_conflicts_cut(node: NodeId, core: RaftCore, effects: Sequence[Effect])
         # Or an installed snapshot ends right before it, with a different entry.
         installed = log.start_index == from_index - 1 == core.replica.snapshots.index
         assert log.last_index >= from_index or installed, (
-            f"Only a conflict cuts a log (Raft figure 2): {node} dropped its entries from index "
-            f"{from_index} on, and nothing came in their place"
+            f"Only a conflict cuts a log (Raft figure 2): {node} truncated its log from index "
+            f"{from_index} without appending a conflicting entry"
         )
 
 

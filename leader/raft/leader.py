@@ -37,7 +37,7 @@ class Leader:
     write at the same time as the leader (dissertation §10.2.1), and counts the leader's own copy at
     once. That is sound: every conclusion drawn from the count (a reply, a commit index in a
     message) is listed after the ``Persist``, and the host lets nothing overtake that. If the node
-    dies first, nobody has seen the conclusion.
+    dies first, no other node or client has seen the conclusion.
     """
 
     def __init__(self, replica: Replica, now_ns: int) -> None:
@@ -96,14 +96,14 @@ class Leader:
             return self.replica.machine.time_ms
         return raft_pb2.Entry.FromString(log.data_at(log.last_index)).cluster_time_ms
 
-    # What clients ask.
+    # Client requests.
 
     def submit_write(
         self, request_id: RequestId, body: Command, deadline_ns: int, extension: bytes = b""
     ) -> None:
         """Append a write; it is answered once it is applied.
 
-        ``extension`` is what another kind of state machine is to know besides.
+        ``extension`` is extra data for an extended state machine, stored in the entry.
         """
         replica, refusal = self.replica, self.refusal()
         if refusal is not None:
@@ -123,7 +123,7 @@ class Leader:
         self._write_deadlines.add(deadline_ns, index)
 
     def refusal(self) -> Overloaded | None:
-        """Return why no write can be taken now, None if one can."""
+        """Return the error for a new write, or None if writes are accepted."""
         replica, settings = self.replica, self.replica.settings
         if self.commands.transfer is not None:
             # Otherwise the successor would never catch up (dissertation §3.10).
@@ -132,11 +132,11 @@ class Leader:
             replica.log.last_index - replica.commit_index >= settings.uncommitted_entries_max
             or self._uncommitted_bytes >= settings.uncommitted_bytes_max
         ):
-            return Overloaded("too many writes wait for a majority")
+            return Overloaded("too many writes are awaiting quorum")
         return None
 
     def append_extension(self, command: bytes) -> None:
-        """Append a command of another kind of state machine; nobody waits for its outcome."""
+        """Append a command for an extended state machine; no client waits for its outcome."""
         self._append(raft_pb2.Entry(term=self.term, extension=command))
 
     def submit_read(self, request_id: RequestId, keys: Keys, deadline_ns: int) -> None:
@@ -154,7 +154,7 @@ class Leader:
             self.reads.add(request_id, keys, deadline_ns)
 
     def submit_question(self, sender: NodeId, number: int) -> None:
-        """Tell a follower, once leadership is confirmed, how far it has to apply the log (§6.4)."""
+        """Queue a follower's ReadIndex request until leadership is confirmed (§6.4)."""
         deadline_ns = self.replica.now_ns + self.replica.settings.election_timeout_max_ns
         self.reads.add_question(sender, number, deadline_ns)
 
@@ -202,16 +202,18 @@ class Leader:
         """
         for index in self._write_deadlines.due(now_ns):
             request_id, _ = self._writes.pop(index)
-            got = sum(each.match_index >= index for each in self.followers.values())
+            got = sum(progress.match_index >= index for progress in self.followers.values())
             self._time_out(request_id, got)
         expired = self.reads.expire(now_ns)
         if not expired:
             return
         if self.replica.commit_index < self.noop_index:
-            got = sum(each.match_index >= self.noop_index for each in self.followers.values())
+            got = sum(
+                progress.match_index >= self.noop_index for progress in self.followers.values()
+            )
         else:
             newest = self.reads.round
-            got = sum(each.round_confirmed >= newest for each in self.followers.values())
+            got = sum(progress.round_confirmed >= newest for progress in self.followers.values())
         for request_id in expired:
             self._time_out(request_id, got)
 
@@ -237,7 +239,7 @@ class Leader:
         settings = self.replica.settings
         if not settings.check_quorum or now_ns < self._quorum_due_ns:
             return True
-        heard_ns = {each.node: each.heard_ns for each in self.followers.values()}
+        heard_ns = {progress.node: progress.heard_ns for progress in self.followers.values()}
         heard_ns[self.replica.node] = now_ns
         contact_ns = self.replica.configuration.reached(heard_ns)
         self._quorum_due_ns = contact_ns + settings.election_timeout_min_ns
@@ -246,9 +248,9 @@ class Leader:
     # Answers of followers.
 
     def answered(self, now_ns: int, sender: NodeId, result: raft_pb2.AppendEntriesResult) -> None:
-        """Take an answer to an append of this term.
+        """Handle a follower's response to an AppendEntries of this term.
 
-        A refusal confirms the leadership too: it only says that the logs differ.
+        A rejection confirms the leadership too: it only says that the logs differ.
         """
         follower = self.followers.get(sender)
         if follower is None:
@@ -256,7 +258,7 @@ class Leader:
         log = self.replica.log
         if result.success:
             match_index = result.match_index
-            assert match_index <= log.handed_index, "nobody stores the future"
+            assert match_index <= log.handed_index, "a follower cannot match an unsent entry"
             # One more copy of a committed entry changes nothing.
             if follower.accepted(match_index) and match_index > self.replica.commit_index:
                 self._commit()
@@ -270,7 +272,7 @@ class Leader:
     def took_chunk(
         self, now_ns: int, sender: NodeId, result: raft_pb2.InstallSnapshotResult
     ) -> None:
-        """Take an answer to a chunk of a snapshot, or to the question how much has arrived."""
+        """Handle a follower's response to a snapshot chunk or to a progress query."""
         follower = self.followers.get(sender)
         if follower is None:
             return
@@ -301,7 +303,7 @@ class Leader:
         replica.log.truncate(handed_index + 1)
         if replica.configurations.truncate(handed_index + 1):
             replica.tell_configuration()
-        self.lease.tell("it no longer leads")
+        self.lease.tell("the leader stepped down")
         for index, (request_id, _) in self._writes.items():
             if index > handed_index:
                 self._redirect(request_id, successor, term)
@@ -312,14 +314,14 @@ class Leader:
             self._redirect(request_id, successor, term)
 
     def leave_if_removed(self) -> bool:
-        """Drop removed followers once that is committed; return whether to step down oneself."""
+        """Drop removed followers once that is committed; return whether to step down."""
         replica = self.replica
         configuration = replica.configuration
         if configuration is self._staying:
             return False
         if replica.configurations.latest_index > replica.commit_index:
             return False
-        for node in [each for each in self.followers if each not in configuration.members]:
+        for node in [member for member in self.followers if member not in configuration.members]:
             # One last message tells it that its removal is committed.
             follower = self.followers.pop(node)
             if follower.install is None and follower.next_index > replica.log.start_index:
@@ -391,7 +393,7 @@ class Leader:
         replica = self.replica
         if replica.log.handed_index == replica.commit_index:
             return
-        match = {each.node: each.match_index for each in self.followers.values()}
+        match = {progress.node: progress.match_index for progress in self.followers.values()}
         match[replica.node] = replica.log.handed_index
         index = replica.configuration.reached(match)
         if index > replica.commit_index and self.may_commit(index):
@@ -415,7 +417,9 @@ class Leader:
     def _confirm_reads(self) -> None:
         if not self.reads.in_progress and self.lease.confirmed_round == self.reads.round:
             return  # a majority has answered before: this node says nothing new
-        confirmed = {each.node: each.round_confirmed for each in self.followers.values()}
+        confirmed = {
+            progress.node: progress.round_confirmed for progress in self.followers.values()
+        }
         confirmed[self.replica.node] = self.reads.round
         replica = self.replica
         round_number = replica.configuration.reached(confirmed)

@@ -1,4 +1,4 @@
-"""For how long a leader may answer reads without asking anybody (dissertation §6.4.1)."""
+"""Leader leases: how long a leader may serve reads locally (dissertation §6.4.1)."""
 
 from dataclasses import dataclass
 
@@ -30,8 +30,8 @@ class Lease:
     """The lease of one leader in one term, which lets it read by clock alone (§6.4.1).
 
     A node that has heard from a leader votes for no other for ``election_timeout_min``
-    (check-quorum, §4.2.3), also after a restart. So when a majority has confirmed a round, nobody
-    else can be elected until that time has passed since the round *began*. The leader measures it
+    (check-quorum, §4.2.3), also after a restart. So when a majority has confirmed a round, no other
+    node can be elected until that time has passed since the round *began*. The leader measures it
     on its own clock, which may be slow: the lease is shorter by ``clock_drift_max``. When a clock
     is seen to exceed that bound, the lease does not count on it:
 
@@ -121,18 +121,18 @@ class Lease:
         """Return why there is no valid lease, None if there is one."""
         now = self._replica.now
         if self._confirmed is None:
-            return "no majority has confirmed it"
+            return "no majority has confirmed the lease"
         if self._ended:
             return "leadership is being handed over"
         if now.monotonic_ns >= self.until_ns:
-            return "no majority has renewed it in time"
+            return "no majority renewed the lease in time"
         moved_ns = abs(now.wall_ns - now.monotonic_ns - self._confirmed.wall_offset_ns)
         if moved_ns > self._drift * self.duration_ns:
             return "the clock has jumped"
         return None
 
     def tell(self, ended: str | None = None) -> None:
-        """Observe that the lease began or ended, if so; ``ended`` says why."""
+        """Emit an event if the lease began or ended; ``ended`` is the reason it ended."""
         replica = self._replica
         problem = ended or self.problem()
         if (problem is None) == self._told:

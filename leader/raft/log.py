@@ -81,7 +81,7 @@ class Log:
 
     def append(self, term: Term, data: bytes) -> Index:
         """Add an entry and return its index."""
-        assert term >= self.last_term, "terms never fall along a log (Raft §5.3)"
+        assert term >= self.last_term, "terms in a log never decrease (Raft §5.3)"
         self._data.append(data)
         self._terms.append(term)
         self.last_term = term
@@ -90,7 +90,7 @@ class Log:
 
     def truncate(self, from_index: Index) -> list[bytes]:
         """Drop the entries from ``from_index`` on, and return them."""
-        assert from_index > self.start_index, "what a snapshot stands for is not dropped"
+        assert from_index > self.start_index, "entries in a snapshot cannot be truncated"
         offset = from_index - self.start_index - 1
         dropped = self._data[offset:]
         del self._data[offset:]
@@ -109,7 +109,9 @@ class Log:
 
         Write that together with the snapshot, or after it.
         """
-        assert self.start_index <= to_index <= self.handed_index, "only what was handed over"
+        assert self.start_index <= to_index <= self.handed_index, (
+            "only written entries can be compacted"
+        )
         count = to_index - self.start_index
         self._start_term = self.term_at(to_index)
         self.start_index = to_index
@@ -119,7 +121,7 @@ class Log:
         return self._start_writes()
 
     def trailing_index(self, index: Index, entries: int, size: int) -> Index:
-        """Return how far back from ``index`` both limits allow to go."""
+        """Return the lowest index within ``entries`` entries and ``size`` bytes of ``index``."""
         start = index
         while start > self.start_index and index - start < entries:
             size -= len(self.data_at(start))
@@ -129,7 +131,7 @@ class Log:
         return start
 
     def restart(self, index: Index, term: Term) -> list[Write]:
-        """Begin anew after a received snapshot; return what to write with it."""
+        """Restart the log after a received snapshot; return the disk writes to go with it."""
         self._data.clear()
         del self._terms[:]
         self.start_index = self.last_index = self.handed_index = index
@@ -158,7 +160,7 @@ class Log:
         return batch
 
     def take_writes(self) -> list[Write]:
-        """Return what the disk lacks, in the order of writing, and count it as handed over."""
+        """Return the pending disk writes in order, and advance ``handed_index``."""
         writes: list[Write] = []
         if self.handed_index == self.last_index and self._erase_from is None:
             return writes

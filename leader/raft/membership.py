@@ -1,4 +1,4 @@
-"""Who is in the cluster: the arithmetic of majorities, configurations, and changes of them.
+"""Cluster membership: quorum arithmetic, configurations, and membership changes.
 
 Nothing else in this package counts nodes.
 """
@@ -18,7 +18,7 @@ from replication.v1 import control_pb2
 
 
 class Tally(Enum):
-    """How an election stands."""
+    """The outcome of an election so far."""
 
     PENDING = "pending"
     WON = "won"
@@ -56,7 +56,7 @@ def tally(votes: Mapping[NodeId, bool], voters: Sequence[NodeId]) -> Tally:
 
 @dataclass(frozen=True)
 class Configuration:
-    """Who votes, and who only listens.
+    """The voters and the learners of a cluster.
 
     Voters change by joint consensus (dissertation §4.3), whatever the change: between the old
     voters and the new ones is a configuration in which every decision needs a majority of both.
@@ -76,7 +76,7 @@ class Configuration:
         return cls(tuple(message.voters), tuple(message.outgoing), tuple(message.learners))
 
     def message(self) -> raft_pb2.Configuration:
-        """Return the form in which entries and snapshots have it."""
+        """Return the protobuf form that entries and snapshots store."""
         return raft_pb2.Configuration(
             voters=self.voters, outgoing=self.outgoing, learners=self.learners
         )
@@ -125,11 +125,15 @@ class Configurations:
         self.latest_index, self.latest = known[-1]
         self.open_changes = len(known) - 1  # not committed yet
         # Every node whose vote counts, or would count after a cut.
-        self.voters = frozenset(node for _, each in known for node in each.all_voters)
+        self.voters = frozenset(
+            node for _, configuration in known for node in configuration.all_voters
+        )
 
     def at(self, index: Index) -> Configuration:
         """Return the configuration in force when the log ended at ``index``."""
-        return next(each for since, each in reversed(self._known) if since <= index)
+        return next(
+            configuration for since, configuration in reversed(self._known) if since <= index
+        )
 
     def append(self, index: Index, configuration: Configuration) -> None:
         """Put ``configuration``, appended at ``index``, in force."""
@@ -140,7 +144,7 @@ class Configurations:
         """Go back to before ``from_index``; return whether that changes the one in force."""
         if self.latest_index < from_index:
             return False
-        self._keep([each for each in self._known if each[0] < from_index])
+        self._keep([item for item in self._known if item[0] < from_index])
         return True
 
     def committed(self, index: Index) -> None:
@@ -149,7 +153,7 @@ class Configurations:
             self._keep(self._known[1:])
 
     def restart(self, index: Index, configuration: Configuration) -> None:
-        """Begin anew after a snapshot."""
+        """Restart from the configuration of a snapshot."""
         self._keep([(index, configuration)])
 
     def possible(self) -> list[Configuration]:
@@ -202,25 +206,28 @@ def plan(
     if isinstance(command, control_pb2.AddMember):
         return _add(request_id, deadline_ns, command, now)
     if isinstance(command, control_pb2.RemoveMember):
-        leaves, joins, words = command.node, "", f"{command.node} is no longer a member"
+        leaves, joins, summary = command.node, "", f"{command.node} is no longer a member"
     elif not command.by:
-        return InvalidRequest("replace_member needs the node that comes")
+        return InvalidRequest("replace_member needs a replacement node")
     else:
         leaves, joins = command.node, command.by
-        words = f"{joins} is in the place of {leaves}"
+        summary = f"{joins} has replaced {leaves}"
     if joins in now.voters and leaves not in now.members:
-        return Change(request_id, deadline_ns, words, now)  # an earlier attempt did it
+        return Change(request_id, deadline_ns, summary, now)  # an earlier attempt did it
     if leaves not in now.members:
         return NoMember(leaves, ", ".join(now.members))
     if joins and (joins in now.voters or leaves not in now.voters):
-        return InvalidRequest(f"{leaves} and {joins} cannot change places: only one may be a voter")
-    voters = tuple(each for each in now.voters if each != leaves)
+        return InvalidRequest(
+            f"{joins} cannot replace {leaves}: the old node must be a voter and the new one "
+            "must not"
+        )
+    voters = tuple(voter for voter in now.voters if voter != leaves)
     if joins:
         voters = (*voters, joins)
     if not voters:
-        return InvalidRequest(f"{leaves} is the last voter")
-    learners = tuple(each for each in now.learners if each not in (leaves, joins))
-    return Change(request_id, deadline_ns, words, Configuration(voters, (), learners), joins)
+        return InvalidRequest(f"{leaves} is the last voter and cannot be removed")
+    learners = tuple(learner for learner in now.learners if learner not in (leaves, joins))
+    return Change(request_id, deadline_ns, summary, Configuration(voters, (), learners), joins)
 
 
 def _add(
@@ -231,12 +238,12 @@ def _add(
         return InvalidRequest("add_member needs a node")
     if command.learner:
         if node in now.voters:
-            return InvalidRequest(f"{node} is a voter; remove it first")
+            return InvalidRequest(f"{node} is a voter; remove it before adding it as a learner")
         learners = tuple(dict.fromkeys((*now.learners, node)))
         target = Configuration(now.voters, (), learners)
         return Change(request_id, deadline_ns, f"{node} is a learner", target)
     voters = tuple(dict.fromkeys((*now.voters, node)))
-    learners = tuple(each for each in now.learners if each != node)
+    learners = tuple(learner for learner in now.learners if learner != node)
     joins = "" if node in now.voters else node
     target = Configuration(voters, (), learners)
     return Change(request_id, deadline_ns, f"{node} is a voter", target, joins)

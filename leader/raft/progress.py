@@ -1,4 +1,4 @@
-"""How far one follower is, as its leader knows, and when the leader may send to it."""
+"""The leader's view of one follower's replication progress, and flow control."""
 
 from collections import deque
 from dataclasses import dataclass
@@ -58,7 +58,7 @@ class Install:
         return data
 
     def take(self, result: raft_pb2.InstallSnapshotResult, newest_round: int) -> bool:
-        """Take an answer; return whether the snapshot is installed."""
+        """Handle a response; return whether the snapshot is installed."""
         # Asked after it had more. So it has dropped them, for a late chunk of an older snapshot or
         # for the state that a split has given it.
         dropped = result.received < self.received and result.round > self.received_round
@@ -127,7 +127,7 @@ class Progress:
         self.next_index = last_index + 1
 
     def accepted(self, match_index: Index) -> bool:
-        """Note that the logs are equal up to ``match_index``; return whether that is news."""
+        """Note that the logs are equal up to ``match_index``; return whether it advanced."""
         while self._inflight and self._inflight[0][0] <= match_index:
             self._inflight_bytes -= self._inflight.popleft()[1]
         if self.state is not State.SNAPSHOT:

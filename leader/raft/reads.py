@@ -15,7 +15,7 @@ ReadResponse: TypeAlias = storage_pb2.GetResponse | storage_pb2.TransactResponse
 
 
 def read_from(get: Callable[[str], storage_pb2.Version | None], keys: Keys) -> ReadResponse:
-    """Return what is held of a key, tombstones included, or of several."""
+    """Return the stored version of one key or of several, tombstones included."""
     if not isinstance(keys, str):
         answers = [read_from(get, key) for key in keys]
         return storage_pb2.TransactResponse(reads=answers)  # type: ignore[arg-type]
@@ -28,7 +28,7 @@ def read_from(get: Callable[[str], storage_pb2.Version | None], keys: Keys) -> R
 
 @dataclass(slots=True)
 class Question:
-    """A follower's question: up to which index must it apply the log?"""
+    """A follower's ReadIndex request: the index it must apply before it serves reads."""
 
     sender: NodeId
     number: int
@@ -109,10 +109,14 @@ class ReadRounds:
             del self._asked[request_id]
         if expired:
             # Without a majority no round is ever confirmed, and the leftovers must not pile up.
-            self._waiting = [each for each in self._waiting if each in self._asked]
-            while self._rounds and not any(each in self._asked for each in self._rounds[0][1]):
+            self._waiting = [
+                request_id for request_id in self._waiting if request_id in self._asked
+            ]
+            while self._rounds and not any(
+                request_id in self._asked for request_id in self._rounds[0][1]
+            ):
                 self._rounds.popleft()
-        return [each for each in expired if each > 0]
+        return [request_id for request_id in expired if request_id > 0]
 
     def next_deadline_ns(self) -> int | None:
         """Return when ``expire`` next has something to do."""
@@ -120,7 +124,7 @@ class ReadRounds:
 
     def abandon(self) -> list[RequestId]:
         """Drop everything, since the leader steps down; return the requests, oldest first."""
-        abandoned = [each for each in self._asked if each > 0]
+        abandoned = [request_id for request_id in self._asked if request_id > 0]
         self._asked.clear()
         self._waiting.clear()
         self._rounds.clear()
@@ -174,7 +178,7 @@ class FollowerReads:
     def answered(self, number: int, index: Index) -> None:
         """Take the leader's answer to question ``number``, which covers earlier ones too.
 
-        Answers to an earlier life of this node are ignored: its numbers are out of range.
+        Answers to requests from before a restart are ignored: its numbers are out of range.
         """
         while self._asked and self._asked[0][0] <= number <= self._number:
             self._indexed.append((index, self._asked.popleft()[1]))

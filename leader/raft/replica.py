@@ -1,4 +1,4 @@
-"""What a node has in every role: its durable state, log and state machine, and its outbox."""
+"""The state that all roles of a node share: durable state, log, state machine and outbox."""
 
 from collections.abc import Iterator
 from dataclasses import dataclass, fields
@@ -36,7 +36,7 @@ COMMIT_INDEX = b"commit_index"
 
 @dataclass(slots=True)
 class Counters:
-    """What a node has done since it started."""
+    """Event counts since the node started."""
 
     elections: int = 0  # that began a term
     pre_votes: int = 0  # campaigns that asked before they began a term
@@ -132,7 +132,7 @@ class Replica:
             self.machine, clearing = self.snapshots.load(saved, self.now_ns)
             self._load_log(start, saved)
         except DecodeError as error:
-            raise CorruptStore(f"raft state does not parse: {error}") from None
+            raise CorruptStore(f"cannot parse the stored Raft state: {error}") from None
         self.term = state.term
         self.vote = state.vote
         if self.log.last_term > self.term:
@@ -145,7 +145,7 @@ class Replica:
             )
         commit_index = int.from_bytes(saved.get(META, COMMIT_INDEX) or b"", "big")
         if commit_index > self.log.last_index:
-            raise CorruptStore(f"entry {commit_index} was committed and is not in the log")
+            raise CorruptStore(f"entry {commit_index} is committed but missing from the log")
         self._saved_commit_index = commit_index
         self.commit_index = index
         if clearing:
@@ -179,7 +179,7 @@ class Replica:
         self.effects.append(Persist([Put(META, HARD_STATE, state.SerializeToString())]))
 
     def persist_log(self, commit_index: Index) -> bool:
-        """Write to disk what it lacks of the log; return whether it lacked anything.
+        """Persist the log's pending changes; return whether there were any.
 
         A new ``commit_index`` goes along. Losing it only slows down a restart, so it never causes a
         write of its own.
@@ -199,16 +199,16 @@ class Replica:
         The caller has to exhaust the iterator: only then is everything applied.
         """
         assert self.commit_index <= index <= self.log.handed_index, (
-            "the commit index never falls, and nothing is committed that is not on its way to disk"
+            "the commit index must not decrease or pass the last entry sent to disk"
         )
         machine, log = self.machine, self.log
         before, self.commit_index = self.commit_index, index
         total_size = 0
-        for each in range(machine.applied_index + 1, index + 1):
-            data = log.data_at(each)
+        for entry_index in range(machine.applied_index + 1, index + 1):
+            data = log.data_at(entry_index)
             size = len(data)
             total_size += size
-            yield each, size, machine.apply(each, raft_pb2.Entry.FromString(data))
+            yield entry_index, size, machine.apply(entry_index, raft_pb2.Entry.FromString(data))
         self.applied_bytes += total_size
         if before < self.configurations.latest_index <= index:
             self.tell_configuration()
@@ -242,7 +242,7 @@ class Replica:
             kind = entry.WhichOneof("command")
             if kind is not None and kind != "configuration":
                 event.write_ids.extend(
-                    each.write_id for _, each in versions_of(getattr(entry, kind))
+                    version.write_id for _, version in versions_of(getattr(entry, kind))
                 )
             event.last_term = entry.term
         self.observe(event_pb2.Event(log_truncated=event))
@@ -251,7 +251,7 @@ class Replica:
         """Replace state and log by the received snapshot (dissertation §5, figure 5.3)."""
         incoming, writes = self.snapshots.install()
         header = incoming.header
-        assert header.index > self.commit_index, "a snapshot of the past brings nothing"
+        assert header.index > self.commit_index, "a snapshot must be ahead of the commit index"
         if self.log.last_index > header.index:
             # They follow an entry that the snapshot does not have: no leader committed them.
             behind = header.index + 1
@@ -274,7 +274,7 @@ class Replica:
         self.observe(event_pb2.Event(snapshot_installed=event))
 
     def tell_configuration(self) -> None:
-        """Observe the configuration in force."""
+        """Emit an event with the current configuration."""
         configuration, index = self.configuration, self.configurations.latest_index
         event = event_pb2.ConfigurationChanged(
             index=index,
@@ -288,7 +288,7 @@ class Replica:
     def read(self, keys: Keys) -> ReadResponse:
         """Return this node's applied version of a key: a value, a tombstone, or nothing.
 
-        Of several keys the versions as of the same entry.
+        Several keys are all read as of the same entry.
         """
         self.counters.reads += 1
         response = read_from(self.machine.get, keys)

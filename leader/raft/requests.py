@@ -1,4 +1,4 @@
-"""Requests that a node has taken and its leader is to answer."""
+"""Pending requests whose result depends on the leader."""
 
 from leader.raft.commands import Transfer
 from leader.raft.deadlines import earliest
@@ -34,15 +34,15 @@ class NodeRequests:
         if transfer is None or transfer.request_id is None:
             return
         replica = self._replica
-        words = f"{leader} leads term {replica.term}"
+        message = f"{leader} is the leader of term {replica.term}"
         if leader == transfer.to:
             served = storage_pb2.Served(
                 node=replica.node, term=replica.term, log_index=replica.machine.applied_index
             )
-            done = control_pb2.CommandResponse(served=served, words=words)
+            done = control_pb2.CommandResponse(served=served, words=message)
             replica.reply(transfer.request_id, done)
         else:
-            missed = Indefinite("TRANSFER_MISSED", f"{words} instead of {transfer.to}")
+            missed = Indefinite("TRANSFER_MISSED", f"{message} instead of {transfer.to}")
             replica.reply(transfer.request_id, missed)
 
     def redirect_reads(self, leader: NodeId) -> None:
@@ -78,8 +78,8 @@ class NodeRequests:
         transfer = self._transfer
         if transfer is not None and transfer.request_id is not None and transfer.due_ns <= now_ns:
             self._transfer = None
-            words = f"{transfer.to} did not take over within an election timeout"
-            replica.reply(transfer.request_id, Indefinite("TRANSFER_TIMEOUT", words))
+            message = f"{transfer.to} did not take over within an election timeout"
+            replica.reply(transfer.request_id, Indefinite("TRANSFER_TIMEOUT", message))
 
     def due_ns(self, leader_known: bool) -> int | None:
         """Return when ``expire`` or ``tend`` next has something to do."""

@@ -1,4 +1,4 @@
-"""The settings of a Raft cluster, their bounds, and what a cluster promises with them."""
+"""The settings of a Raft cluster, their limits, and its guarantees under them."""
 
 from collections.abc import Iterable
 from dataclasses import dataclass
@@ -24,7 +24,7 @@ class DefaultRead(StrEnum):
 class RaftSettings:
     """The settings of a Raft cluster, the same on all nodes.
 
-    An election timeout is drawn anew for every wait (Raft §5.2). From Ongaro's dissertation are
+    An election timeout is drawn again for every wait (Raft §5.2). From Ongaro's dissertation are
     ``pre_vote`` (§9.6), ``check_quorum`` (§6.2; a node that has heard its leader within
     ``election_timeout_min`` refuses to vote, §4.2.3) and ``follower_reads`` (§6.4).
 
@@ -41,49 +41,49 @@ class RaftSettings:
 
     heartbeat_ns: int = setting(50_000_000, "how often a leader sends a heartbeat")
     election_timeout_min_ns: int = setting(
-        300_000_000, "shortest silence after which a follower stands for election"
+        300_000_000, "minimum time without a leader before a follower starts an election"
     )
     election_timeout_max_ns: int = setting(
-        600_000_000, "longest such silence; it is random between the two"
+        600_000_000, "maximum election timeout; each is random between min and max"
     )
-    pre_vote: bool = setting(True, "a candidate asks for support before it begins a term")
-    check_quorum: bool = setting(True, "a leader that hears no majority steps down")
+    pre_vote: bool = setting(True, "a candidate checks that it can win before it starts a new term")
+    check_quorum: bool = setting(True, "a leader steps down when it loses contact with a majority")
     default_read: DefaultRead = setting(
-        DefaultRead.LINEARIZABLE, "default level of a read: linearizable, lease, local"
+        DefaultRead.LINEARIZABLE, "default read consistency: linearizable, lease, local"
     )
     clock_drift_max: float = setting(
-        0.1, "leases: how much faster one clock may run than another", unit="fraction"
+        0.1, "clock drift between nodes that leases tolerate", unit="fraction"
     )
-    follower_reads: bool = setting(False, "followers answer linearizable reads themselves")
+    follower_reads: bool = setting(False, "followers also serve linearizable reads")
     priority: str = setting("", 'preferred leaders, best first: "n1, n2"')
-    append_entries_max: int = setting(1024, "entries in one message to a follower")
-    append_bytes_max: int = setting(1024 * 1024, "bytes of entries in one message to a follower")
-    inflight_appends_max: int = setting(
-        16, "unanswered messages with entries to a follower, at most"
+    append_entries_max: int = setting(1024, "maximum log entries per message to a follower")
+    append_bytes_max: int = setting(
+        1024 * 1024, "maximum bytes of entries per message to a follower"
     )
+    inflight_appends_max: int = setting(16, "maximum in-flight AppendEntries messages per follower")
     inflight_bytes_max: int = setting(
-        8 * 1024 * 1024, "bytes of entries in unanswered messages, at most"
+        8 * 1024 * 1024, "maximum in-flight bytes of entries per follower"
     )
     uncommitted_entries_max: int = setting(
-        65_536, "uncommitted entries; with more, writes are refused"
+        65_536, "maximum uncommitted entries; further writes are rejected"
     )
     uncommitted_bytes_max: int = setting(
-        64 * 1024 * 1024, "uncommitted bytes; with more, writes are refused"
+        64 * 1024 * 1024, "maximum uncommitted bytes; further writes are rejected"
     )
-    snapshot_entries: int = setting(10_000, "entries from one snapshot to the next")
-    snapshot_bytes: int = setting(16 * 1024 * 1024, "bytes from one snapshot to the next")
-    snapshot_chunk_bytes: int = setting(64 * 1024, "size of a snapshot's chunks")
+    snapshot_entries: int = setting(10_000, "log entries between snapshots")
+    snapshot_bytes: int = setting(16 * 1024 * 1024, "log bytes between snapshots")
+    snapshot_chunk_bytes: int = setting(64 * 1024, "size of a snapshot chunk")
     snapshot_trailing_entries: int = setting(
         5_000, "entries kept in the log after a snapshot, for slow followers"
     )
-    sessions: bool = setting(True, "a write that is sent again takes effect once")
+    sessions: bool = setting(True, "deduplicate retries, so that a write takes effect only once")
     session_timeout_ns: int = setting(
-        3_600_000_000_000, "a client is forgotten this long after its last write"
+        3_600_000_000_000, "a client's session expires this long after its last write"
     )
-    sessions_max: int = setting(100_000, "clients remembered, at most")
+    sessions_max: int = setting(100_000, "maximum number of client sessions")
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield what does not fit together, with both values."""
+        """Yield a message for each invalid or inconsistent setting, with the values involved."""
         for name in (
             "heartbeat_ns",
             "append_entries_max",
@@ -107,7 +107,7 @@ class RaftSettings:
         if not 0 <= self.clock_drift_max < 1:
             yield f"clock_drift_max is {self.clock_drift_max:g}, expected 0 to less than 1"
         if self.default_read is DefaultRead.LEASE and not self.check_quorum:
-            yield "default_read is lease and check_quorum is false: without it nobody keeps a lease"
+            yield "default_read is lease, but check_quorum is false: leases require check_quorum"
         needed_ns = HEARTBEATS_PER_ELECTION_TIMEOUT_MIN * self.heartbeat_ns
         if self.election_timeout_min_ns < needed_ns:
             yield (
@@ -121,7 +121,7 @@ class RaftSettings:
             )
 
     def reads_locally(self, level: storage_pb2.Consistency.ValueType) -> bool:
-        """Return whether a read that asks for ``level`` gets what the asked node has applied."""
+        """Return whether a read at ``level`` is served from the contacted node's local state."""
         return level == storage_pb2.CONSISTENCY_LOCAL or (
             level == storage_pb2.CONSISTENCY_UNSPECIFIED and self.default_read is DefaultRead.LOCAL
         )
@@ -129,7 +129,7 @@ class RaftSettings:
     @property
     def preferred(self) -> tuple[str, ...]:
         """The nodes that ``priority`` names."""
-        return tuple(each.strip() for each in self.priority.split(",") if each.strip())
+        return tuple(name.strip() for name in self.priority.split(",") if name.strip())
 
     def rank(self, node: str) -> int:
         """Return how many nodes ``priority`` puts before ``node``."""
@@ -137,12 +137,12 @@ class RaftSettings:
         return names.index(node) if node in names else len(names)
 
     def summary(self, members: int) -> list[str]:
-        """Return the settings that column heads show."""
+        """Return the settings to show in column headings."""
         features = {"no pre-vote": self.pre_vote, "no check-quorum": self.check_quorum}
         return [phrase for phrase, enabled in features.items() if not enabled]
 
     def unused(self) -> dict[str, str]:
-        """Return the settings that others switch off, each with the reason."""
+        """Return the settings that other settings disable, each with the reason."""
         names = () if self.sessions else ("session_timeout", "sessions_max")
         return dict.fromkeys(names, "used only with sessions = true")
 
@@ -150,7 +150,7 @@ class RaftSettings:
 def promises(settings: RaftSettings, members: int) -> Promises:
     """Return what a cluster with these settings guarantees."""
     return Promises(
-        _sentence(settings),
+        describe_guarantees(settings),
         one_order=True,
         durable=True,
         fresh=settings.default_read is not DefaultRead.LOCAL,
@@ -170,10 +170,11 @@ def promises(settings: RaftSettings, members: int) -> Promises:
     )
 
 
-def _sentence(settings: RaftSettings) -> str:
-    writes = "an acknowledged write survives the loss of any minority of the nodes"
+def describe_guarantees(settings: RaftSettings, replicas: str = "the nodes") -> str:
+    """Return the guarantees as a sentence; ``replicas`` names the nodes that store a write."""
+    writes = f"an acknowledged write survives the loss of any minority of {replicas}"
     if not settings.sessions:
-        writes += "; one that its client sends again may take effect twice"
+        writes += "; a retried write may take effect twice"
     if settings.default_read is DefaultRead.LEASE:
         bound = f"as long as no clock runs {settings.clock_drift_max:.0%} faster than another"
         return f"Reads and writes are linearizable, {bound}, and {writes}."

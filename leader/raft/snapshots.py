@@ -115,8 +115,8 @@ class Snapshots:
 
     def begin(self, header: raft_pb2.Snapshot, machine: StateMachine, now_ns: int) -> None:
         """Begin to take a snapshot of ``machine``; ``header`` describes the last applied entry."""
-        assert self._taking is None, "one at a time"
-        assert self.incoming is None, "what a leader sends is ahead of what can be taken"
+        assert self._taking is None, "a snapshot is already being taken"
+        assert self.incoming is None, "cannot take a snapshot while receiving one"
         rest = machine.image().chunks(self._settings.snapshot_chunk_bytes)
         self._taking = _Taking(header, rest, now_ns)
         self.due_ns = now_ns
@@ -124,7 +124,7 @@ class Snapshots:
     def next_chunk(self, now_ns: int) -> list[Write] | None:
         """Return the write of the next chunk, None if all are written."""
         taking = self._taking
-        assert taking is not None, "begin comes first"
+        assert taking is not None, "no snapshot is being taken"
         data = next(taking.rest, None)
         if data is None:
             return None
@@ -139,7 +139,7 @@ class Snapshots:
     def finish(self) -> tuple[raft_pb2.Snapshot, int, list[Write]]:
         """Make the snapshot valid. Return its header, when it was begun, and what to write."""
         taking, self._taking, self.due_ns = self._taking, None, None
-        assert taking is not None, "begin comes first"
+        assert taking is not None, "no snapshot is being taken"
         writes = self._replace(Complete(taking.header, taking.chunks))
         return taking.header, taking.began_ns, writes
 
@@ -177,7 +177,7 @@ class Snapshots:
             writes += self.abandon_taking() + self.forget_incoming()
             writes.append(Put(META, INCOMING, header.SerializeToString()))
             self._begin_incoming(header, sender, now_ns)
-        assert self.incoming is not None, "it was begun"
+        assert self.incoming is not None, "no snapshot is being received"
         if number == len(self.incoming.chunks):
             writes.append(Put(SPACE, chunk_key(header.index, number), data))
             self._take(data)
@@ -189,15 +189,15 @@ class Snapshots:
         self.incoming = Incoming(header, machine, sender, now_ns)
 
     def _take(self, data: bytes) -> None:
-        assert self.incoming is not None, "a snapshot is being received"
+        assert self.incoming is not None, "no snapshot is being received"
         self.incoming.machine.restore(data)
         self.incoming.chunks.append(data)
 
     def install(self) -> tuple[Incoming, list[Write]]:
         """Make the received snapshot the valid one; return it and what to write."""
         incoming, self.incoming = self.incoming, None
-        assert incoming is not None, "a snapshot was received"
-        assert _checksum(incoming.chunks) == incoming.header.checksum, "links alter nothing"
+        assert incoming is not None, "no snapshot was received"
+        assert _checksum(incoming.chunks) == incoming.header.checksum, "bad snapshot checksum"
         incoming.machine.restored(incoming.header)
         writes = self._replace(Complete(incoming.header, incoming.chunks))
         return incoming, [*writes, _FORGET_INCOMING]

@@ -1,4 +1,4 @@
-"""What the log means: keys with one version each, and a session per client.
+"""The replicated state machine: keys with one version each, and a session per client.
 
 It is deterministic: nodes that have applied the same entries hold equal state (Raft §5.3, State
 Machine Safety). Neither the time nor the node's name matters.
@@ -106,7 +106,7 @@ class StateMachine:
         return outcome  # a no-op or a configuration
 
     def _advance(self, index: Index, entry: raft_pb2.Entry) -> Outcome:
-        """Come to the next entry: its time may end sessions."""
+        """Advance to the next entry, and expire the sessions that its timestamp ends."""
         assert index == self.applied_index + 1, "entries are applied in order, each once"
         self.applied_index = index
         time_ms = entry.cluster_time_ms
@@ -117,7 +117,7 @@ class StateMachine:
         return Outcome(entry.term, index)
 
     def image(self) -> "StateMachine":
-        """Return a copy of the present state. What it refers to never changes."""
+        """Return a shallow copy of the current state; the shared values are never modified."""
         image = copy(self)
         image._versions = self._versions.copy()
         image._sessions = self._sessions.copy()
@@ -154,19 +154,19 @@ class StateMachine:
         yield chunk.SerializeToString()
 
     def restore(self, data: bytes) -> None:
-        """Take one chunk of a snapshot into a state that is being built up."""
+        """Load one snapshot chunk into a state that is being restored."""
         self._take(raft_pb2.SnapshotChunk.FromString(data))
 
     def _take(self, chunk: raft_pb2.SnapshotChunk) -> None:
-        for each in chunk.keys:
-            self._versions[each.key] = each.version
+        for item in chunk.keys:
+            self._versions[item.key] = item.version
         for session in chunk.sessions:
             outcome = Outcome(session.term, session.index, session.conflict, session.conflict_key)
             last = (session.sequence, outcome, session.cluster_time_ms)
             self._sessions[session.client_id] = last
 
     def restored(self, snapshot: raft_pb2.Snapshot) -> None:
-        """All chunks of ``snapshot`` were taken: this is the state as of its index."""
+        """Finish a restore: all chunks are loaded, so this is the state at the snapshot's index."""
         self.applied_index = snapshot.index
         self.time_ms = snapshot.cluster_time_ms
         self._expiry_due_ms = 0
@@ -211,7 +211,7 @@ class StateMachine:
     def _objection(self, command: Command) -> str | None:
         """Return a key that does not hold what ``command`` expects, None if it may go ahead."""
         if isinstance(command, storage_pb2.PutRequest):
-            return None  # nearly every write is one, and this is the way of them all
+            return None  # fast path: puts have no checks
         for check in checks_of(command):
             if not holds(check, self._versions.get(check.key)):
                 return check.key
@@ -227,7 +227,7 @@ def write_response(
     if outcome.conflict:
         return conflict(outcome.conflict_key)
     if outcome.superseded:
-        return Indefinite("SUPERSEDED", "a later write of this client was applied before")
+        return Indefinite("SUPERSEDED", "a later write by this client is already applied")
     response: WriteResponse
     if command is storage_pb2.PutRequest:
         response = storage_pb2.PutResponse()

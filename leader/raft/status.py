@@ -1,4 +1,4 @@
-"""A node as its status and its contents show it."""
+"""Builds a node's status, election state and key listing for inspection."""
 
 from collections.abc import Iterator, Mapping
 from typing import NamedTuple
@@ -36,7 +36,7 @@ def status_of(
         node=replica.node,
         backend="raft",
         role=role_of(replica, leader, candidacy),
-        # Who has left still knows a leader, and nobody tells it of the next one.
+        # A removed node still knows a leader, but never learns of the next one.
         serving=bool(known_leader) and replica.node in replica.configuration.members,
         term=replica.term,
         leader=known_leader,
@@ -50,10 +50,10 @@ def status_of(
 
 
 class Ballot(NamedTuple):
-    """What elections and commits are decided by."""
+    """A node's vote, election timer and log tail, for the live view."""
 
     vote: NodeId  # in this term
-    election_due_ns: int | None  # when it stands, unless it hears a leader
+    election_due_ns: int | None  # when it starts an election, unless it hears from a leader
     commit_index: int
     entries: list[tuple[int, int, str]]  # the last ones: index, term, and the write if it is one
 
@@ -65,7 +65,7 @@ def ballot_of(replica: Replica, election_due_ns: int | None, entries: int) -> Ba
         entry = raft_pb2.Entry.FromString(log.data_at(index))
         kind = entry.WhichOneof("command")
         ids = [] if kind in (None, "configuration") else versions_of(getattr(entry, kind))
-        names = [f"{each.write_id.client_id}:{each.write_id.sequence}" for _, each in ids]
+        names = [f"{version.write_id.client_id}:{version.write_id.sequence}" for _, version in ids]
         found.append((index, entry.term, names[0] if names else ""))
     return Ballot(replica.vote, election_due_ns, replica.commit_index, found)
 
@@ -73,7 +73,7 @@ def ballot_of(replica: Replica, election_due_ns: int | None, entries: int) -> Ba
 def role_of(
     replica: Replica, leader: Leader | None, candidacy: Candidacy | None
 ) -> event_pb2.Role.ValueType:
-    """Return the role of a node with this leadership or this candidacy."""
+    """Return the node's role, given its leader and candidate state."""
     if leader is not None:
         return event_pb2.ROLE_LEADER
     if candidacy is None:
@@ -83,7 +83,7 @@ def role_of(
 
 
 def contents_of(replica: Replica) -> Iterator[control_pb2.KeyContents]:
-    """Yield what a node has applied, and which nodes should hold it."""
+    """Yield each applied key with its version and the nodes that should store it."""
     owners = replica.configuration.members
     for key, version in replica.machine.items():
         bare = storage_pb2.Version(tombstone=version.tombstone, write_id=version.write_id)

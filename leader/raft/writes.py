@@ -1,4 +1,4 @@
-"""What a write asks for, and what it leaves: of one key, or of several in a transaction."""
+"""The preconditions and resulting versions of a single-key write or a transaction."""
 
 from collections.abc import Iterable, Sequence
 from typing import TypeAlias
@@ -16,7 +16,7 @@ Check: TypeAlias = storage_pb2.CompareAndSetRequest | storage_pb2.TransactCheck
 
 
 def checks_of(command: Command) -> Iterable[Check]:
-    """Return what keys must hold, or nothing is written. Most commands expect nothing."""
+    """Return the preconditions of a command; most commands have none."""
     if isinstance(command, storage_pb2.TransactRequest):
         return command.checks
     return (command,) if isinstance(command, storage_pb2.CompareAndSetRequest) else ()
@@ -34,7 +34,7 @@ def conflict(key: str) -> Conflict:
 
 
 def versions_of(command: Command) -> Sequence[tuple[str, storage_pb2.Version]]:
-    """Return the keys that a command changes, and what they hold then.
+    """Return the keys that a command changes, and their new versions.
 
     A delete leaves a tombstone: a read must be able to say which delete it saw.
     """

@@ -6,10 +6,11 @@ YugabyteDB are built like this.
 
 Read in this order: ``settings``, ``ranges`` (the state machine of a range, and splits), ``store``
 (one store for all groups), ``group`` (a ``RaftCore`` whose clock can be paused), ``groups`` (key
-lookup and scheduling), ``post`` (batching of messages and writes), ``peers`` (failure detector),
-``members`` (membership and replica placement), ``upkeep`` (sleep, splits, leader balancing),
-``core`` (the ``Core`` interface); ``invariants`` states what must hold at every step. The messages
-are in ``protos/leader/v1/sharded.proto``.
+lookup and scheduling), ``outbox`` (batching of messages and writes), ``peers`` (failure detector),
+``members`` (membership and replica placement), ``maintenance`` (sleep, splits, leader balancing),
+``core`` (the ``Core`` interface). Cross-range transactions are in ``coordinator``, ``participant``,
+``locks``, ``queue`` and ``messaging``, and leadership transfer is in ``handover``. ``invariants``
+states what must hold at every step. The messages are in ``protos/leader/v1/sharded.proto``.
 
 Each group runs ``leader.raft`` unchanged and has its guarantees: linearizability, and no loss of
 acknowledged writes. They hold for each key, and for transactions within one range or across
@@ -20,8 +21,8 @@ several.
   since moved to another range is passed to that range.
 * *Splits* are triggered by load, and are entries of the range's log (``ranges``). The leader of the
   old range immediately starts an election in the new one.
-* *Idle groups* sleep (quiesce) and cost nothing (``group``, ``upkeep``). When a node is suspected,
-  all other nodes wake the groups that it leads.
+* *Idle groups* sleep (quiesce) and cost nothing (``group``, ``maintenance``). When a node is
+  suspected, all other nodes wake the groups that it leads.
 * *Membership.* The log of the first range records the cluster's members, and the placement of the
   other ranges is derived from them (``members``): on all nodes, or on ``replicas`` of them. A node
   cannot be removed while it is a voter of a range that has not yet adopted the last change.

@@ -119,7 +119,7 @@ class Coordinator:
             self._go_on(attempt)
             return
         body, groups = request.body, self._groups
-        assert isinstance(body, storage_pb2.TransactRequest), "it is a transaction"
+        assert isinstance(body, storage_pb2.TransactRequest), "the request must be a transaction"
         keys = all_keys(body)
         group = groups.of(keys[0])
         for key in keys:
@@ -257,7 +257,9 @@ class Coordinator:
                 if attempt.decided_at is not None and not attempt.open:
                     del self._attempts[request_id]  # the client already has a reply
             elif attempt.leads and attempt.request.deadline_ns <= late_ns:
-                error = Overloaded("other transactions, or a range without a leader, held it up")
+                error = Overloaded(
+                    "the transaction timed out waiting for locks or for a range leader"
+                )
                 self._groups.take(attempt.group, [Reply(request_id, error)])
             elif attempt.missing or not attempt.leads:
                 self._go_on(attempt, everybody=True)

@@ -1,6 +1,6 @@
 """One node of a sharded cluster: dispatches requests, messages and timers to its groups.
 
-All effects of a turn are batched (``post``) and returned by ``flush``.
+All effects of a turn are batched (``outbox``) and returned by ``flush``.
 """
 
 from collections.abc import Iterable
@@ -106,7 +106,7 @@ class ShardedCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """See ``Core``."""
-        assert isinstance(message, sharded_pb2.ShardedMessage), "the host delivers our messages"
+        assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
         groups = self.groups
         groups.now = now
         gone_ns = self._peers.heard(sender, message.life, now.monotonic_ns)
@@ -255,7 +255,9 @@ class ShardedCore:
         if isinstance(body, storage_pb2.TransactRequest):
             self._coordinator.begin(request_id, request)
             return
-        assert not isinstance(body, control_pb2.CommandRequest), "it is an operation"
+        assert not isinstance(body, control_pb2.CommandRequest), (
+            "operator commands are handled separately"
+        )
         group = self.groups.of(body.key)
         group.load.note(body.key)
         self._ask(group, request_id, request)
@@ -363,12 +365,14 @@ class ShardedCore:
 
     def _command(self, request_id: RequestId, request: Request) -> None:
         command = request.body
-        assert isinstance(command, control_pb2.CommandRequest), "nothing else is one"
+        assert isinstance(command, control_pb2.CommandRequest), (
+            "the request must be an operator command"
+        )
         kind = command.WhichOneof("command")
         if kind == "transfer_leadership":
             self._handover.begin(request_id, command.transfer_leadership.to)
         elif self._change is not None or self._endangers(command):
-            busy = Overloaded("members are being changed: try again")
+            busy = Overloaded("a membership change is in progress: try again")
             self._reply(Reply(request_id, busy))
         else:
             self._requests[request_id] = request
@@ -398,7 +402,7 @@ class ShardedCore:
         if self._node in members and not self._members.followed:
             if groups.now.monotonic_ns < change.deadline_ns:
                 return
-            result = Indefinite("CHANGE_NOT_DONE", "some ranges still have the old members")
+            result = Indefinite("CHANGE_NOT_DONE", "some ranges have not applied the change yet")
         self._change = None
         self._reply(Reply(change.request_id, result))
 
@@ -410,5 +414,5 @@ class ShardedCore:
 
 
 def create(membership: Membership, settings: ShardedSettings, rng: Random) -> ShardedCore:
-    """Make a node of a cluster; see ``Backend.create``."""
+    """Create a sharded node; see ``Backend.create``."""
     return ShardedCore(membership, settings, rng)

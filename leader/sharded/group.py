@@ -77,7 +77,7 @@ class Group:
     def machine(self) -> RangeMachine:
         """The state of the range as this node has applied it."""
         machine = self.core.replica.machine
-        assert isinstance(machine, RangeMachine), "its cores are made with one"
+        assert isinstance(machine, RangeMachine), "a group must have a RangeMachine"
         return machine
 
     @property
@@ -98,7 +98,7 @@ class Group:
 
     def now(self, node_now: Instant) -> Instant:
         """Return the time of this group."""
-        assert self._asleep_ns is None, "a group that sleeps is not asked"
+        assert self._asleep_ns is None, "a sleeping group must be woken before use"
         if node_now is not self._node_now:
             self._node_now = node_now
             self._now = Instant(node_now.monotonic_ns - self._behind_ns, node_now.wall_ns)
@@ -124,7 +124,7 @@ class Group:
 
     def wake(self, now_ns: int, silent_ns: int = 0) -> None:
         """Resume the clock; the leader's node has been silent for the last ``silent_ns``."""
-        assert self._asleep_ns is not None, "it sleeps"
+        assert self._asleep_ns is not None, "only a sleeping group can be woken"
         self._behind_ns += max(0, now_ns - self._asleep_ns - silent_ns)
         self._asleep_ns = None
         self.busy_ns = now_ns

@@ -154,7 +154,7 @@ class Groups:
 
     def _gather(self, group: Group, effects: list[Effect]) -> None:
         machine = group.core.replica.machine
-        assert isinstance(machine, RangeMachine), "its cores are made with one"
+        assert isinstance(machine, RangeMachine), "a group must have a RangeMachine"
         for birth in machine.take_births():
             self._bear(group, birth)
         self._spoke[group.name] = group
@@ -219,7 +219,7 @@ class Groups:
     def _bear(self, parent: Group, birth: Birth) -> None:
         """Create the group for the upper part of ``parent``, unless it already has a state."""
         keys = birth.machine.keys
-        assert keys is not None, "it has a range"
+        assert keys is not None, "the new group must have a key range"
         group = self._of.get(keys.start)
         if group is not None and group.keys is not None:
             return

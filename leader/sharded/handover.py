@@ -39,7 +39,7 @@ class Handover:
     def begin(self, request_id: RequestId, to: NodeId) -> None:
         """Transfer every group that this node leads to ``to``, or if empty to the best follower."""
         if self._asked is not None:
-            self._reply(Reply(request_id, Overloaded("leadership is being handed over")))
+            self._reply(Reply(request_id, Overloaded("a leadership transfer is in progress")))
             return
         leads = [] if to == self._groups.node else self._groups.led
         groups = {next(self._numbers): group for group in leads}
@@ -67,7 +67,7 @@ class Handover:
         moved = asked.groups - asked.stay
         some = f"{moved} of " if asked.stay else ""
         ranges = "range" if asked.groups == 1 else "ranges"
-        summary = f"{self._groups.node} has handed over {some}{asked.groups} {ranges}"
+        summary = f"{self._groups.node} transferred the leadership of {some}{asked.groups} {ranges}"
         served = storage_pb2.Served(node=self._groups.node)
         response = control_pb2.CommandResponse(served=served, words=summary)
         # An error must mean that nothing changed, so partial success is not one.

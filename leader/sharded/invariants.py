@@ -28,7 +28,7 @@ class RangeState(CommittedState):
 
     def __init__(self, settings: ShardedSettings, machine: RangeMachine) -> None:
         super().__init__(settings)
-        assert machine.keys is not None, "it has a range"
+        assert machine.keys is not None, "the state machine must have a key range"
         self._machine: RangeMachine = machine
         self._ranges: list[tuple[Index, KeyRange]] = [(machine.applied_index, machine.keys)]
         self._settings = settings
@@ -50,7 +50,7 @@ class RangeState(CommittedState):
         super().commit(index, data)
         self._machine.transactions.take_answers()
         keys = self._machine.keys
-        assert keys is not None, "it has a range"
+        assert keys is not None, "the state machine must have a key range"
         if keys != self.keys:
             self._ranges.append((index, keys))
 
@@ -117,7 +117,7 @@ class ShardedInvariants:
         if births:
             ranges = [self._states[start].keys for start in sorted(self._states)]
             assert [keys.end for keys in ranges] == [*(keys.start for keys in ranges[1:]), None], (
-                f"Each key has one range: after a split of {name!r} they are {ranges}"
+                f"Each key has one range: after a split of {name!r} the ranges are {ranges}"
             )
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
@@ -128,7 +128,7 @@ class ShardedInvariants:
 
     def started(self, node: NodeId, core: Core) -> None:
         """Check that a starting node has lost nothing that it had exposed to others."""
-        assert isinstance(core, ShardedCore), "these are the invariants of ShardedCore"
+        assert isinstance(core, ShardedCore), "expected a ShardedCore"
         groups = [*core.groups]
         for name in sorted(self._of.keys() - {group.name for group in groups}):
             self._of[name].absent(node)
@@ -158,7 +158,7 @@ class ShardedInvariants:
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> Token | None:
         """Check the logs; return the checks to run once the effects have left the node."""
-        assert isinstance(core, ShardedCore), "these are the invariants of ShardedCore"
+        assert isinstance(core, ShardedCore), "expected a ShardedCore"
         token: Token = []
         # Sorting by name puts each group after its parent.
         for group, group_effects in sorted(core.groups.turns, key=lambda turn: turn[0].name):
@@ -173,7 +173,7 @@ class ShardedInvariants:
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Check the state that is now visible outside the node."""
-        assert isinstance(token, list), "the token is what stepped returned"
+        assert isinstance(token, list), "the token must come from this checker"
         for name, group_core, step in token:
             self._of[name].released(node, group_core, step)
             self._look_for_births(name)
@@ -182,13 +182,13 @@ class ShardedInvariants:
         """Check that the answering range owned the key, and that a read's result is valid."""
         if self._void or isinstance(result, OperationError | control_pb2.CommandResponse):
             return
-        assert not isinstance(body, control_pb2.CommandRequest), "a command gets its own response"
+        assert not isinstance(body, control_pb2.CommandRequest), "a command needs a CommandResponse"
         name, index = result.served.first_key, result.served.log_index
         keys = self._states[name].keys_at(index)
         key = first_key(body)
         assert keys is None or key in keys, (
-            f"Each key has one range: {node} answered for {key} by the group {name!r}, which "
-            f"had only {keys} at index {index}"
+            f"Each key has one range: {node} served {key} from group {name!r}, which covered "
+            f"only {keys} at index {index}"
         )
         invariants, _ = self._asked.pop((node, id(body)), (self._of[name], body))
         invariants.replied(node, body, result)

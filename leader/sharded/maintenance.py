@@ -78,7 +78,7 @@ class Upkeep:
 
     def _look_at_load(self, group: Group, now_ns: int) -> None:
         load, leader, keys = group.load, group.core.leader, group.keys
-        assert leader is not None, "only a leader is asked"
+        assert leader is not None, "only a leader measures load"
         assert keys is not None, "a leader has the state of its group"
         group.rate = load.requests * 1e9 / (now_ns - load.since_ns)
         group.load = Load(now_ns)

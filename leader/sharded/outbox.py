@@ -54,7 +54,7 @@ def join(
                 writes += shared(name, effect.writes)
                 post, others = after, others_after
             elif isinstance(effect, Send):
-                assert isinstance(effect.message, raft_pb2.RaftMessage), "groups speak Raft"
+                assert isinstance(effect.message, raft_pb2.RaftMessage), "expected a RaftMessage"
                 post.to(effect.to).groups.add(group=name, message=effect.message)
             else:
                 others.append(effect)

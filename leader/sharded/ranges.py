@@ -97,13 +97,13 @@ class RangeMachine(StateMachine):
 
     @property
     def _here(self) -> KeyRange:
-        assert self.keys is not None, "what has no range has no log"
+        assert self.keys is not None, "a group without a key range cannot apply entries"
         return self.keys
 
     def image(self) -> "RangeMachine":
         """See ``StateMachine``."""
         image = super().image()
-        assert isinstance(image, RangeMachine), "it is a copy"
+        assert isinstance(image, RangeMachine), "the copy must be a RangeMachine"
         image.transactions = self.transactions.copy()
         return image
 

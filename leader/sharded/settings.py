@@ -3,7 +3,7 @@
 from collections.abc import Iterable
 from dataclasses import dataclass, replace
 
-from leader.raft.settings import RaftSettings
+from leader.raft.settings import RaftSettings, describe_guarantees
 from leader.raft.settings import promises as raft_promises
 from replication.promises import Promises
 from replication.protocol import setting
@@ -19,18 +19,16 @@ class ShardedSettings(RaftSettings):
     Splitting); a node here serves a few thousand.
     """
 
-    split_at: str = setting("", 'first keys of ranges that are there from the start: "g, n, t"')
-    split_rate: int = setting(
-        500, "requests per second to one range at which it is divided; 0: never"
-    )
-    count_ns: int = setting(1_000_000_000, "over how long the requests to a range are counted")
-    ranges_max: int = setting(1000, "ranges, at most")
-    replicas: int = setting(0, "nodes that hold each range but the first; 0: all of them")
+    split_at: str = setting("", 'keys at which the initial ranges are split: "g, n, t"')
+    split_rate: int = setting(500, "requests per second at which a range is split; 0: never")
+    count_ns: int = setting(1_000_000_000, "window over which a range's request rate is measured")
+    ranges_max: int = setting(1000, "maximum number of ranges")
+    replicas: int = setting(0, "replicas of each range except the first; 0: one on every node")
     balance_ns: int = setting(
-        1_000_000_000, "how often the node that leads most ranges hands one over; 0: never"
+        1_000_000_000, "how often range leaders are rebalanced across nodes; 0: never"
     )
     sleep_after_ns: int = setting(
-        500_000_000, "a range that nobody asks for so long needs no heartbeats; 0: never"
+        500_000_000, "idle time after which a range stops its heartbeats; 0: never"
     )
 
     def problems(self, members: int) -> Iterable[str]:
@@ -43,7 +41,7 @@ class ShardedSettings(RaftSettings):
             yield f"count is {self.count_ns}, expected more than 0"
         if self.ranges_max < len(self.first_keys):
             given = len(self.first_keys)
-            yield f"ranges_max is {self.ranges_max}, and split_at makes {given} ranges"
+            yield f"ranges_max is {self.ranges_max}, but split_at creates {given} ranges"
         least_ns = HEARTBEATS_BEFORE_SLEEP * self.heartbeat_ns
         if 0 < self.sleep_after_ns < least_ns:
             yield (
@@ -51,7 +49,7 @@ class ShardedSettings(RaftSettings):
                 f"{HEARTBEATS_BEFORE_SLEEP} x heartbeat = {least_ns / 1e6:g}ms"
             )
         if self.priority:
-            yield f'priority is "{self.priority}", expected none: each node leads some ranges'
+            yield f'priority is "{self.priority}", expected no value: every node leads some ranges'
 
     @property
     def first_keys(self) -> list[str]:
@@ -64,5 +62,5 @@ def promises(settings: ShardedSettings, members: int) -> Promises:
     raft_guarantees = raft_promises(settings, members)
     sentence = raft_guarantees.sentence
     if 0 < settings.replicas < members:
-        sentence = sentence.replace("the nodes", f"the {settings.replicas} nodes that hold it")
+        sentence = describe_guarantees(settings, f"its {settings.replicas} replicas")
     return replace(raft_guarantees, sentence=sentence, has_leader=False)

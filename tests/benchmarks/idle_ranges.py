@@ -1,10 +1,10 @@
-"""What a thousand ranges cost that nobody asks for, beside one idle Raft group.
+"""Measure the cost of a thousand idle ranges, compared with one idle Raft group.
 
     uv run python -m tests.benchmarks.idle_ranges [--ranges 1000] [--seconds 20]
 
 Five nodes in virtual time, without clients: CPU time of the cores and the simulation, and messages
 between nodes, for each virtual second. The reference is plain Raft in the same process. "awake" is
-the same without sleep: every range has heartbeats, joined to one message per pair of nodes.
+the same without sleep: every range has heartbeats, batched into one message per pair of nodes.
 """
 
 import argparse
@@ -23,46 +23,46 @@ from replication.simulation.world import ClusterSpec, World
 
 NODES = ("n1", "n2", "n3", "n4", "n5")
 SECOND_NS = 1_000_000_000
-SETTLED_S = 12  # until leaders are elected, and what can sleep does
+SETTLED_S = 12  # until leaders are elected and idle ranges sleep
 ELECTED_S = 2  # until leaders are elected
 
 
 @dataclass(frozen=True)
-class Idle:
-    """What one virtual second without clients takes."""
+class IdleCost:
+    """The cost of one virtual second without clients."""
 
     cpu_ms: float
     messages: float
 
 
-def measure(backend: Backend, settings: Any, settled_s: int, seconds: int) -> Idle:
+def measure(backend: Backend, settings: Any, settled_s: int, seconds: int) -> IdleCost:
     world = World(ClusterSpec(backend, settings, NODES), SimulationSettings(), seed=1)
     world.start()
     world.timeline.run(settled_s * SECOND_NS)
-    sent, begun = world.network.totals().messages, process_time()
+    sent, started = world.network.totals().messages, process_time()
     world.timeline.run((settled_s + seconds) * SECOND_NS)
-    cpu_s, sent = process_time() - begun, world.network.totals().messages - sent
-    return Idle(cpu_s * 1000 / seconds, sent / seconds)
+    cpu_s, sent = process_time() - started, world.network.totals().messages - sent
+    return IdleCost(cpu_s * 1000 / seconds, sent / seconds)
 
 
 def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(description=__doc__.split("\n")[0])
     parser.add_argument("--ranges", type=int, default=1000)
     parser.add_argument("--seconds", type=int, default=20)
-    asked = parser.parse_args(arguments)
-    first_keys = ",".join(f"k{number:06d}" for number in range(1, asked.ranges))
-    quiet = ShardedSettings(split_at=first_keys, ranges_max=asked.ranges)
-    awake = ShardedSettings(split_at=first_keys, ranges_max=asked.ranges, sleep_after_ns=0)
-    reference = measure(raft, RaftSettings(), SETTLED_S, asked.seconds)
+    options = parser.parse_args(arguments)
+    first_keys = ",".join(f"k{number:06d}" for number in range(1, options.ranges))
+    quiet = ShardedSettings(split_at=first_keys, ranges_max=options.ranges)
+    awake = ShardedSettings(split_at=first_keys, ranges_max=options.ranges, sleep_after_ns=0)
+    reference = measure(raft, RaftSettings(), SETTLED_S, options.seconds)
     print(f"{'idle':28}{'CPU':>12}{'of Raft':>10}{'messages':>12}{'of Raft':>10}")
-    for name, found in (
+    for name, cost in (
         ("Raft, one group", reference),
-        (f"{asked.ranges} ranges", measure(sharded, quiet, SETTLED_S, asked.seconds)),
-        (f"{asked.ranges} ranges, awake", measure(sharded, awake, ELECTED_S, 1)),
+        (f"{options.ranges} ranges", measure(sharded, quiet, SETTLED_S, options.seconds)),
+        (f"{options.ranges} ranges, awake", measure(sharded, awake, ELECTED_S, 1)),
     ):
-        cpu, messages = found.cpu_ms / reference.cpu_ms, found.messages / reference.messages
+        cpu, messages = cost.cpu_ms / reference.cpu_ms, cost.messages / reference.messages
         print(
-            f"{name:28}{found.cpu_ms:9.2f} ms{cpu:9.1f}x{found.messages:10.0f}/s{messages:9.1f}x",
+            f"{name:28}{cost.cpu_ms:9.2f} ms{cpu:9.1f}x{cost.messages:10.0f}/s{messages:9.1f}x",
             flush=True,
         )
 

@@ -1,4 +1,4 @@
-"""Systems with a leader side by side: put/s at 1, 16 and 64 in flight, and time without a leader.
+"""Compare leader-based systems: put/s at 1, 16 and 64 requests in flight, and failover time.
 
     uv run python tests/benchmarks/leaders.py                       # all of it, about 12 minutes
     uv run python tests/benchmarks/leaders.py --rounds 1 --kills 0 --only raft etcd
@@ -6,7 +6,7 @@
 Three members each, 100-byte values, one client process, all on this machine, every system once per
 round in turn; medians, and the ratio to the echo of the same round.
 
-What drives them is the same loop: so many callers, each with one call at the leader outstanding.
+All use the same closed loop: N callers, each with one outstanding call to the leader.
 Ours, raftos behind our API, the echo and etcd are called over gRPC by the same Python client, etcd
 by its own API (``etcdserverpb.KV/Put``). Ours have a row for operations on a ``Pipeline`` stream
 too. PySyncObj is a library without a server, so its callers are callbacks inside the leader's
@@ -77,13 +77,13 @@ async def closed_loop(put: Put, in_flight: int, seconds: float) -> Sample:
     end = start + seconds
 
     async def call(number: int) -> None:
-        while (begun := time.perf_counter()) < end:
+        while (started := time.perf_counter()) < end:
             try:
                 await put(number)
             except (grpc.RpcError, TimeoutError):
                 await asyncio.sleep(0.001)
                 continue
-            latencies.append(time.perf_counter() - begun)
+            latencies.append(time.perf_counter() - started)
 
     async with asyncio.TaskGroup() as group:
         for number in range(in_flight):
@@ -91,8 +91,8 @@ async def closed_loop(put: Put, in_flight: int, seconds: float) -> Sample:
     return sample(latencies or [end - start], time.perf_counter() - start)
 
 
-class Sequences:
-    """Write ids: a client for each caller."""
+class WriteIds:
+    """Generates write IDs, with one client ID per caller."""
 
     def __init__(self) -> None:
         self._next: dict[int, int] = defaultdict(int)
@@ -104,18 +104,18 @@ class Sequences:
 
 
 @dataclass
-class Ours:
-    """A cluster of ours, called at its leader."""
+class BuiltinCluster:
+    """A cluster of one of this project's backends, called at its leader."""
 
     name: str
     backend: str
     settings: Any
     sync: str = "always"
     probe_timeout_s: float = PROBE_TIMEOUT_S
-    sequences: Sequences = field(default_factory=Sequences)
+    sequences: WriteIds = field(default_factory=WriteIds)
 
     @contextlib.asynccontextmanager
-    async def running(self, folder: Path) -> AsyncIterator["Ours"]:
+    async def running(self, folder: Path) -> AsyncIterator["BuiltinCluster"]:
         choice = BackendChoice(self.backend, f"leader.{self.backend}:backend", self.settings)
         spec = ClusterSpec(NODES, choice, Family.LEADER, folder, self.sync, 1)
         async with Cluster(spec) as self._cluster:
@@ -154,30 +154,30 @@ class Ours:
                 await stack.enter_async_context(channel)
                 stubs.append(storage_pb2_grpc.StorageServiceStub(channel))
                 await stubs[-1].Get(local_read("warm-up"))
-            begun = time.perf_counter()
+            started = time.perf_counter()
             await self._cluster.kill(leader)
 
             async def put(number: int) -> object:
                 stub = stubs[number % len(stubs)]
                 return await stub.Put(self.sequences.put(0), timeout=self.probe_timeout_s)
 
-            took = await first_write(put, begun)
+            elapsed_s = await first_write(put, started)
         await self._cluster.start_node(leader)
         await self._cluster.wait_until_serving()
-        return took
+        return elapsed_s
 
 
 def local_read(key: str) -> storage_pb2.GetRequest:
     return storage_pb2.GetRequest(key=key, consistency=storage_pb2.CONSISTENCY_LOCAL)
 
 
-async def first_write(put: Put, begun: float) -> float:
-    """Ask in turn until a write is acknowledged; return how long that took."""
+async def first_write(put: Put, started: float) -> float:
+    """Try the nodes in turn until a write is acknowledged; return how long that took."""
     number = 0
-    while time.perf_counter() - begun < FAILOVER_LIMIT_S:
+    while time.perf_counter() - started < FAILOVER_LIMIT_S:
         try:
             await put(number)
-            return time.perf_counter() - begun
+            return time.perf_counter() - started
         except grpc.RpcError:
             number += 1
             await asyncio.sleep(0.002)
@@ -185,20 +185,22 @@ async def first_write(put: Put, begun: float) -> float:
 
 
 def systems() -> list[Any]:
-    """Return everything that can be measured here."""
-    found: list[Any] = [
-        Ours("raft", "raft", RaftSettings()),
-        Ours("raft, not synced", "raft", RaftSettings(), "off"),
-        Ours("async", "primary_backup", PrimaryBackupSettings(mode=Mode.ASYNC)),
-        Ours("semi-sync", "primary_backup", PrimaryBackupSettings()),
-        Ours("sync", "primary_backup", replace(SYNC, remove_standby_after_ns=500_000_000)),
+    """Return the systems that are available on this machine."""
+    available: list[Any] = [
+        BuiltinCluster("raft", "raft", RaftSettings()),
+        BuiltinCluster("raft, not synced", "raft", RaftSettings(), "off"),
+        BuiltinCluster("async", "primary_backup", PrimaryBackupSettings(mode=Mode.ASYNC)),
+        BuiltinCluster("semi-sync", "primary_backup", PrimaryBackupSettings()),
+        BuiltinCluster(
+            "sync", "primary_backup", replace(SYNC, remove_standby_after_ns=500_000_000)
+        ),
         # With one node dead it applies a write at the next heartbeat, 300 ms later.
-        Ours("raftos", "raftos", RaftosSettings(), probe_timeout_s=1.0),
+        BuiltinCluster("raftos", "raftos", RaftosSettings(), probe_timeout_s=1.0),
         PySyncObj(),
     ]
     if which("etcd"):
-        found.append(Etcd(closed_loop, first_write, CALL_TIMEOUT_S, PROBE_TIMEOUT_S))
-    return found
+        available.append(Etcd(closed_loop, first_write, CALL_TIMEOUT_S, PROBE_TIMEOUT_S))
+    return available
 
 
 Rates = dict[tuple[str, int], list[Sample]]
@@ -207,7 +209,7 @@ Rates = dict[tuple[str, int], list[Sample]]
 async def echo_rates(seconds: float, rates: Rates) -> None:
     async with echo() as target, open_channel(target.addresses[0]) as channel:
         stub = storage_pb2_grpc.StorageServiceStub(channel)
-        sequences = Sequences()
+        sequences = WriteIds()
 
         async def put(caller: int) -> object:
             return await stub.Put(sequences.put(caller))
@@ -217,7 +219,7 @@ async def echo_rates(seconds: float, rates: Rates) -> None:
 
 
 async def run(options: argparse.Namespace) -> None:
-    chosen = [each for each in systems() if not options.only or each.name in options.only]
+    chosen = [system for system in systems() if not options.only or system.name in options.only]
     rates: Rates = defaultdict(list)
     failovers: dict[str, list[float]] = defaultdict(list)
     for number in range(options.rounds):
@@ -228,12 +230,12 @@ async def run(options: argparse.Namespace) -> None:
                 async with system.running(Path(tempfile.mkdtemp(dir=name))):
                     streams = [PIPELINE_IN_FLIGHT] * isinstance(system, PySyncObj)
                     for in_flight in (*IN_FLIGHT, *streams):
-                        found = await system.rate(in_flight, options.seconds)
-                        rates[system.name, in_flight].append(found)
+                        measured = await system.rate(in_flight, options.seconds)
+                        rates[system.name, in_flight].append(measured)
                     # raftos takes one write after the other: so many at once would time out.
-                    if isinstance(system, Ours) and system.backend != "raftos":
-                        found = await system.pipeline_rate(options.seconds)
-                        rates[f"{system.name}, Pipeline", PIPELINE_IN_FLIGHT].append(found)
+                    if isinstance(system, BuiltinCluster) and system.backend != "raftos":
+                        measured = await system.pipeline_rate(options.seconds)
+                        rates[f"{system.name}, Pipeline", PIPELINE_IN_FLIGHT].append(measured)
         print(f"round {number + 1} of {options.rounds} done", file=sys.stderr, flush=True)
     for system in chosen if options.kills else []:
         with tempfile.TemporaryDirectory(prefix="leaders-") as name:
@@ -246,30 +248,30 @@ async def run(options: argparse.Namespace) -> None:
 
 def print_tables(rates: Rates, failovers: dict[str, list[float]]) -> None:
     print(f"{'put/s':27}{'in flight':>10}{'op/s':>9}{'p50 ms':>9}{'p99 ms':>9}{'/ echo':>9}")
-    for (who, in_flight), samples in rates.items():
+    for (label, in_flight), samples in rates.items():
         rate, p50, p99 = (
-            statistics.median(getattr(each, name) for each in samples)
+            statistics.median(getattr(measurement, name) for measurement in samples)
             for name in ("rate", "p50_ms", "p99_ms")
         )
-        line = f"{who:27}{in_flight:10}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
+        line = f"{label:27}{in_flight:10}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
         reference = rates.get(("echo", in_flight))
-        if reference and who not in ("echo", "fdatasync"):
+        if reference and label not in ("echo", "fdatasync"):
             pairs = zip(samples, reference, strict=True)
             line += f"{statistics.median(a.rate / b.rate for a, b in pairs):9.3f}"
         print(line)
     if failovers:
-        print(f"\n{'failover, s':20}{'median':>10}{'least':>9}{'most':>9}{'kills':>9}")
-    for who, times in failovers.items():
+        print(f"\n{'failover, s':20}{'median':>10}{'min':>9}{'max':>9}{'kills':>9}")
+    for label, times in failovers.items():
         median = statistics.median(times)
-        print(f"{who:20}{median:10.3f}{min(times):9.3f}{max(times):9.3f}{len(times):9}")
+        print(f"{label:20}{median:10.3f}{min(times):9.3f}{max(times):9.3f}{len(times):9}")
 
 
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1.5, help="of each row in each round")
-    parser.add_argument("--kills", type=int, default=10, help="of each system's leader")
-    parser.add_argument("--only", nargs="*", help="names of systems")
+    parser.add_argument("--seconds", type=float, default=1.5, help="duration of each measurement")
+    parser.add_argument("--kills", type=int, default=10, help="leader kills per system")
+    parser.add_argument("--only", nargs="*", help="measure only the systems with these names")
     uvloop.run(run(parser.parse_args()))
 
 

@@ -1,4 +1,4 @@
-"""Clusters of other people's making, for ``leaders.py``: etcd and PySyncObj on loopback.
+"""Third-party clusters for ``leaders.py``: etcd and PySyncObj on loopback.
 
 Run as ``python tests/benchmarks/others.py ADDRESS JOURNAL PEER...`` it is one node of PySyncObj
 that takes commands on its standard input.
@@ -25,11 +25,11 @@ MEMBERS = 3
 
 def free_ports(count: int) -> list[int]:
     sockets = [socket.socket() for _ in range(count)]
-    for each in sockets:
-        each.bind(("127.0.0.1", 0))
-    ports = [each.getsockname()[1] for each in sockets]
-    for each in sockets:
-        each.close()
+    for sock in sockets:
+        sock.bind(("127.0.0.1", 0))
+    ports = [sock.getsockname()[1] for sock in sockets]
+    for sock in sockets:
+        sock.close()
     return ports
 
 
@@ -137,9 +137,9 @@ class Etcd:
                 ]
             except grpc.RpcError:
                 continue
-            leaders = {each.leader for each in answers}
+            leaders = {answer.leader for answer in answers}
             if len(leaders) == 1 and 0 not in leaders:
-                return [each.header.member_id for each in answers].index(leaders.pop())
+                return [answer.header.member_id for answer in answers].index(leaders.pop())
             await asyncio.sleep(0.05)
 
     def _request(self, caller: int) -> Any:
@@ -158,21 +158,21 @@ class Etcd:
         leader = await self._leader()
         survivors = [n for n in range(MEMBERS) if n != leader]
         calls = [self._call(n, "KV/Put", "PutRequest", "PutResponse") for n in survivors]
-        begun = time.perf_counter()
+        started = time.perf_counter()
         self._processes[leader].send_signal(signal.SIGKILL)
 
         async def put(number: int) -> object:
             call = calls[number % len(calls)]
             return await call(self._request(0), timeout=self._probe_timeout_s)
 
-        took = await self._first_write(put, begun)
+        elapsed_s = await self._first_write(put, started)
         await self._processes[leader].wait()
         self._processes[leader] = await self._start(leader)
-        return took
+        return elapsed_s
 
 
 class PySyncObj:
-    """Three processes of this file, told by lines what to do."""
+    """Three processes of this file, controlled by commands on standard input."""
 
     name = "pysyncobj"
 
@@ -198,42 +198,44 @@ class PySyncObj:
             *(sys.executable, __file__, *self._arguments[number]),
             stdin=pipe,
             stdout=pipe,
-            # Under load it cuts off entries that it has applied, and says so each time.
+            # Under load it truncates entries that it has applied, and says so each time.
             stderr=asyncio.subprocess.DEVNULL,
             limit=ANSWER_BYTES_MAX,
         )
 
-    async def _tell(self, number: int, *words: Any) -> Any:
+    async def _send_command(self, number: int, *arguments: Any) -> Any:
         process = self._processes[number]
         assert process.stdin is not None
         assert process.stdout is not None
-        process.stdin.write((" ".join(map(str, words)) + "\n").encode())
+        process.stdin.write((" ".join(map(str, arguments)) + "\n").encode())
         await process.stdin.drain()
         return json.loads(await process.stdout.readline())
 
     async def _leader(self) -> int:
         while True:
-            answers = [await self._tell(n, "leads") for n in range(MEMBERS)]
+            answers = [await self._send_command(n, "leads") for n in range(MEMBERS)]
             if answers.count(True) == 1:
                 return answers.index(True)
             await asyncio.sleep(0.05)
 
     async def rate(self, in_flight: int, seconds: float) -> Sample:
-        latencies, elapsed_s = await self._tell(await self._leader(), "load", in_flight, seconds)
+        latencies, elapsed_s = await self._send_command(
+            await self._leader(), "load", in_flight, seconds
+        )
         return sample(latencies, elapsed_s)
 
     async def failover(self) -> float:
         leader = await self._leader()
-        begun = time.monotonic()
+        started = time.monotonic()
         self._processes[leader].send_signal(signal.SIGKILL)
         written = await asyncio.gather(
-            *(self._tell(n, "first") for n in range(MEMBERS) if n != leader)
+            *(self._send_command(n, "first") for n in range(MEMBERS) if n != leader)
         )
         await self._processes[leader].wait()
         self._processes[leader] = await self._start(leader)
         await self._leader()
-        await asyncio.sleep(1.0)  # it reconnects; a vote that found it gone would be another story
-        return min(written) - begun
+        await asyncio.sleep(1.0)  # let it reconnect, or the next election would lack a voter
+        return min(written) - started
 
 
 def pysyncobj_node(address: str, journal: str, *peers: str) -> None:
@@ -260,14 +262,14 @@ def pysyncobj_node(address: str, journal: str, *peers: str) -> None:
         end = start + seconds
 
         def begin(caller: int) -> None:
-            begun = time.perf_counter()
-            if begun >= end:
+            started = time.perf_counter()
+            if started >= end:
                 done.release()
                 return
 
             def ended(result: object, error: int) -> None:
                 if not error:
-                    latencies.append(time.perf_counter() - begun)
+                    latencies.append(time.perf_counter() - started)
                 begin(caller)
 
             store.put(f"k{caller}", value, callback=ended)
@@ -275,7 +277,7 @@ def pysyncobj_node(address: str, journal: str, *peers: str) -> None:
         for caller in range(in_flight):
             begin(caller)
         for _ in range(in_flight):
-            # What it was told while its leader changed is sometimes never answered.
+            # Calls made during a leader change are sometimes never answered.
             done.acquire(timeout=max(0.0, end + LOST_AFTER_S - time.perf_counter()))
         return latencies, time.perf_counter() - start
 

@@ -1,10 +1,11 @@
-"""Whether a long log stays bounded, on disk and in memory, and what a put costs meanwhile.
+"""Check that a long Raft log stays bounded on disk and in memory, and measure the cost of a put.
 
     uv run python -m tests.benchmarks.raft_log_bound [--writes 1000000] [--away 0.1]
 
 Three cores and their real stores in one process, without network and without syncs, so that it is
-CPU time of the protocol and the store that is measured. The third node is cut off for the last part
-of the writes and then comes back: it is caught up by a snapshot, in how many bytes is told.
+CPU time of the protocol and the store that is measured. The third node is isolated for the last
+part of the writes and then comes back: it catches up from a snapshot, and the bytes sent are
+reported.
 """
 
 import argparse
@@ -28,13 +29,13 @@ NODES = ("n1", "n2", "n3")
 
 
 class World:
-    """Nodes that hear each other at once; time passes with every batch of writes."""
+    """Nodes with instant links; time advances with every batch of writes."""
 
     def __init__(self, folder: Path, settings: RaftSettings) -> None:
         self.now_ns = 0
         self.away: set[NodeId] = set()
         self.bytes_to_n3 = 0
-        self._line: deque[tuple[NodeId, NodeId, raft_pb2.RaftMessage]] = deque()
+        self._in_flight: deque[tuple[NodeId, NodeId, raft_pb2.RaftMessage]] = deque()
         self.stores: dict[NodeId, Store] = {}
         self.cores: dict[NodeId, RaftCore] = {}
         for node in NODES:
@@ -53,10 +54,10 @@ class World:
                 self.stores[node].append(effect.writes)
             elif isinstance(effect, Send):
                 assert isinstance(effect.message, raft_pb2.RaftMessage)
-                self._line.append((node, effect.to, effect.message))
+                self._in_flight.append((node, effect.to, effect.message))
 
     def turn(self, requests: Sequence[Request] = ()) -> None:
-        """Hand ``requests`` to the first node and let everything happen that follows."""
+        """Submit ``requests`` to the first node and deliver all resulting messages."""
         core = self.cores["n1"]
         for number, request in enumerate(requests, 1):
             self._perform("n1", core.submit(self._now, self.now_ns * BATCH + number, request))
@@ -67,14 +68,14 @@ class World:
             if due_ns is not None and due_ns <= self.now_ns:
                 self._perform(node, self.cores[node].wake(self._now))
             self._perform(node, self.cores[node].flush(self._now))
-        while self._line:
-            sender, to, message = self._line.popleft()
+        while self._in_flight:
+            sender, to, message = self._in_flight.popleft()
             if to in self.away or sender in self.away:
                 continue
             if to == "n3":
                 self.bytes_to_n3 += message.ByteSize()
             self._perform(to, self.cores[to].receive(self._now, sender, message))
-            if not self._line:
+            if not self._in_flight:
                 self._perform("n1", core.flush(self._now))
         for store in self.stores.values():
             store.sync()
@@ -89,8 +90,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--writes", type=int, default=100_000)
     parser.add_argument("--keys", type=int, default=1_000)
-    parser.add_argument("--bytes", type=int, default=100, help="of a value")
-    parser.add_argument("--away", type=float, default=0.1, help="share that n3 misses at the end")
+    parser.add_argument("--bytes", type=int, default=100, help="size of a value")
+    parser.add_argument("--away", type=float, default=0.1, help="fraction of writes that n3 misses")
     options = parser.parse_args(arguments)
     with tempfile.TemporaryDirectory() as folder:
         world = World(Path(folder), RaftSettings(priority="n1"))
@@ -99,7 +100,7 @@ def main(arguments: Sequence[str] | None = None) -> None:
             world.now_ns += 10 * MS
             world.turn()
         print("   writes  log entries   log KiB  snapshot KiB  store KiB  us/put (3 nodes)")
-        value, begun, last = b"v" * options.bytes, process_time(), 0
+        value, started, last = b"v" * options.bytes, process_time(), 0
         tenth = max(1, options.writes // 10)
         for first in range(0, options.writes, BATCH):
             if first >= options.writes * (1 - options.away):
@@ -120,8 +121,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
             )
             done = first + BATCH
             if done // tenth > last // tenth:
-                cost_us = (process_time() - begun) / (done - last) * 1e6
-                log, last, begun = core.replica.log, done, process_time()
+                cost_us = (process_time() - started) / (done - last) * 1e6
+                log, last, started = core.replica.log, done, process_time()
                 print(
                     f"{done:9} {log.last_index - log.start_index:12} {log.handed_bytes / 1024:9.0f}"
                     f" {core.replica.snapshots.size / 1024:13.0f}"

@@ -1,4 +1,4 @@
-"""Several leaders: the ways in which they go wrong, each with its cure and without it."""
+"""Multi-leader anomalies, each with and without its safeguard."""
 
 import tomllib
 from dataclasses import replace
@@ -56,16 +56,16 @@ FAST_STORM = TESTS / "support/fast_storm.toml"
 HOUR_NS = 3600 * SECOND
 
 
-def cut(one: str, other: str) -> Rule:
-    return lambda each: {each.sender, each.to} == {one, other}
+def on_link(one: str, other: str) -> Rule:
+    return lambda envelope: {envelope.sender, envelope.to} == {one, other}
 
 
-def of(node: str) -> Rule:
-    return lambda each: node in (each.sender, each.to)
+def involving(node: str) -> Rule:
+    return lambda envelope: node in (envelope.sender, envelope.to)
 
 
-def test_they_keep_their_promises_whatever_befalls_them() -> None:
-    """Every invariant at every step, then what each mode promises. The gate draws other seeds."""
+def test_multi_leader_meets_its_guarantees_under_random_faults() -> None:
+    """Every invariant at every step, then each mode's guarantees. CI draws other seeds."""
     raw = tomllib.loads(STORM.read_text())
     raw["cluster"]["leader"] = "multi_leader"
     for result in swarm(raw, "storm", product(range(1, 6), [Family.LEADER])):
@@ -73,8 +73,8 @@ def test_they_keep_their_promises_whatever_befalls_them() -> None:
 
 
 @pytest.mark.parametrize("seed", [41000298, 51000572, 51000604])
-def test_a_write_that_two_leaders_got_was_acknowledged_by_the_second(seed: int) -> None:
-    """The first one dropped it, before or after that, which loses nothing."""
+def test_a_write_retried_at_a_second_leader_is_not_reported_as_lost(seed: int) -> None:
+    """The second leader acknowledged it, so nothing is lost when the first discards it."""
     raw = tomllib.loads(FAST_STORM.read_text())
     raw["cluster"]["leader"] = "multi_leader"
     assert run_seed(raw, "storm", seed, Family.LEADER).failure is None
@@ -82,19 +82,25 @@ def test_a_write_that_two_leaders_got_was_acknowledged_by_the_second(seed: int) 
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["counter", "set"])
-def test_a_scenario_may_ask_them_to_count_and_to_add(kind: str) -> None:
-    """Nothing is lost, though two leaders are cut off meanwhile."""
+def test_counters_and_sets_lose_no_updates(kind: str) -> None:
+    """Nothing is lost, though two leaders are isolated meanwhile."""
     leaders = ["cluster.leader=multi_leader", "leader.multi_leader.versions=dvv"]
-    asked = [f"workload.kind={kind}", "workload.update.leader=type"]
-    plan = load_scenario("counters-and-sets", [*leaders, *asked]).plan
+    overrides = [f"workload.kind={kind}", "workload.update.leader=type"]
+    plan = load_scenario("counters-and-sets", [*leaders, *overrides]).plan
     operations = simulate(plan, Family.LEADER).history.operations
-    done = [each for each in operations if each.update and each.outcome is Outcome.OK]
-    finals = {each.key: each for each in operations if each.phase is Phase.FINAL}
+    acknowledged = [
+        operation
+        for operation in operations
+        if operation.update and operation.outcome is Outcome.OK
+    ]
+    finals = {
+        operation.key: operation for operation in operations if operation.phase is Phase.FINAL
+    }
     assert len(finals) == 3
     for key, final in finals.items():
         value = final.seen[0].value or ""
-        found = int(value) if kind == "counter" else len(elements(value))
-        assert found == sum(each.key == key for each in done) > 50
+        actual = int(value) if kind == "counter" else len(elements(value))
+        assert actual == sum(item.key == key for item in acknowledged) > 50
 
 
 @pytest.mark.long
@@ -107,7 +113,7 @@ def test_a_scenario_may_ask_them_to_count_and_to_add(kind: str) -> None:
         ("forgets-deletes-at-once", "Equal writes make equal replicas"),
     ],
 )
-def test_the_swarm_finds_a_missing_cure_and_makes_it_small(planted: str, check: str) -> None:
+def test_the_fuzzer_finds_and_shrinks_a_planted_bug(planted: str, check: str) -> None:
     raw = {
         "title": planted,
         "question": "Is it found?",
@@ -122,7 +128,7 @@ def test_the_swarm_finds_a_missing_cure_and_makes_it_small(planted: str, check: 
         },
     }  # fmt: skip
     results = swarm(raw, planted, product(range(1, 101), [Family.LEADER]))
-    result = next(each for each in results if each.failure)
+    result = next(outcome for outcome in results if outcome.failure)
     assert result.failure is not None
     assert result.failure.check == check
     small = shrink_seed(raw, planted, result.seed, Family.LEADER, enough=(4, 20))
@@ -131,38 +137,42 @@ def test_the_swarm_finds_a_missing_cure_and_makes_it_small(planted: str, check: 
 
 
 @pytest.mark.parametrize(
-    ("settings", "left"),
+    ("settings", "expected"),
     [
         ({"versions": Versions.HLC}, [b"b"]),
         ({"versions": Versions.DVV}, [b"a", b"b"]),
         ({"home": True}, [b"b"]),
     ],
 )
-def test_two_leaders_write_one_key_at_once(settings: dict[str, object], left: list[bytes]) -> None:
-    """The last one wins and the other vanishes, or both stay, or they never were at once."""
+def test_concurrent_writes_to_a_key_are_resolved_as_configured(
+    settings: dict[str, object], expected: list[bytes]
+) -> None:
+    """Last-write-wins discards one, or both become siblings, or the home leader orders them."""
     leaders = Leaders(**settings)  # type: ignore[arg-type]
     home = leaders.cores["n1"].home_of("k")
     first = leaders.submit("n1" if home == "n1" else home, put("k", b"a", "one"))
     leaders.pass_time(MS)
     second = leaders.submit("n2", put("k", b"b", "other"))
     leaders.run(SECOND)
-    for each in (first, second):
-        assert isinstance(leaders.replies[each], storage_pb2.PutResponse)
-    assert leaders.everywhere() == [left] * 3
+    for request_id in (first, second):
+        assert isinstance(leaders.replies[request_id], storage_pb2.PutResponse)
+    assert leaders.everywhere() == [expected] * 3
 
 
-@pytest.mark.parametrize(("versions", "left"), [("lww", b"old"), ("hlc", b"new")])
-def test_a_fast_clock_beats_a_later_write_unless_clocks_learn(versions: str, left: bytes) -> None:
+@pytest.mark.parametrize(("versions", "expected"), [("lww", b"old"), ("hlc", b"new")])
+def test_a_fast_clock_beats_a_later_write_with_lww_but_not_with_hlc(
+    versions: str, expected: bytes
+) -> None:
     leaders = Leaders(versions=Versions(versions))
     leaders.write("n2", "k", b"old", "one", skew_ns=5 * SECOND)
     leaders.run(SECOND)
     leaders.write("n1", "k", b"new", "other")
     leaders.run(SECOND)
-    assert leaders.everywhere() == [[left]] * 3
+    assert leaders.everywhere() == [[expected]] * 3
 
 
 @pytest.mark.parametrize(("core", "agree"), [(None, True), (ComparesTimesOnly, False)])
-def test_writes_of_the_same_time(core: type | None, agree: bool) -> None:
+def test_writes_with_equal_timestamps_converge(core: type | None, agree: bool) -> None:
     leaders = Leaders(core_type=core) if core else Leaders()
     leaders.write("n1", "k", b"a", "one")
     leaders.write("n2", "k", b"b", "other")
@@ -171,115 +181,120 @@ def test_writes_of_the_same_time(core: type | None, agree: bool) -> None:
 
 
 @pytest.mark.parametrize(("core", "agree"), [(None, True), (KeepsTheTimeOfApplying, False)])
-def test_a_write_keeps_the_time_of_its_leader(core: type | None, agree: bool) -> None:
+def test_a_write_keeps_the_timestamp_of_its_origin(core: type | None, agree: bool) -> None:
     leaders = Leaders(core_type=core) if core else Leaders()
     leaders.write("n1", "k", b"1", "one")
     leaders.pass_time(MS)
     leaders.write("n1", "k", b"2", "one")
-    held = [each for each in leaders.in_flight if each.to == "n2"]
+    delayed = [envelope for envelope in leaders.in_flight if envelope.to == "n2"]
     leaders.in_flight.clear()
     leaders.pass_time(SECOND)
-    for each in held:  # the first one comes late, and the second at once behind it
-        leaders.receive("n2", "n1", each.message)
+    for envelope in delayed:  # the first arrives late, and the second right after it
+        leaders.receive("n2", "n1", envelope.message)
         leaders.pass_time(-500 * MS)
-    leaders.pass_time(500 * MS * len(held))
+    leaders.pass_time(500 * MS * len(delayed))
     leaders.run(2 * SECOND)
     assert (leaders.read("n1") == leaders.read("n2")) is agree
 
 
 @pytest.mark.parametrize("causal", [True, False])
-def test_a_reply_waits_for_its_post(causal: bool) -> None:
+def test_causal_delivery_applies_a_reply_only_after_its_post(causal: bool) -> None:
     """n1's post is late at n3, where n2's reply to it arrives first (Kleppmann, figure 5-9)."""
     leaders = Leaders(causal=causal, relay_after_ns=HOUR_NS)
     leaders.write("n1", "post", b"who?", "one")
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
     assert leaders.read("n2", "post") == [b"who?"]
     leaders.write("n2", "reply", b"me", "other")
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
     assert leaders.read("n3", "post") == []
     assert leaders.read("n3", "reply") == ([] if causal else [b"me"])
 
 
-@pytest.mark.parametrize(("core", "left"), [(None, [b"b"]), (IgnoresUnknownUpdates, [b"a"])])
-def test_an_update_that_comes_before_its_insert(core: type | None, left: list[bytes]) -> None:
+@pytest.mark.parametrize(("core", "expected"), [(None, [b"b"]), (IgnoresUnknownUpdates, [b"a"])])
+def test_an_update_that_arrives_before_its_insert_is_kept(
+    core: type | None, expected: list[bytes]
+) -> None:
     settings = {"causal": False, "relay_after_ns": HOUR_NS}
     leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
     leaders.write("n1", "k", b"a", "one")
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
     read = leaders.answer("n2", get("k"))
     assert isinstance(read, storage_pb2.GetResponse)
     leaders.write("n2", "k", b"b", "other", context=read.context)
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
-    tell_all(leaders, "n1", "n3")
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
+    replicate_all(leaders, "n1", "n3")
     assert leaders.read("n2") == [b"b"]
-    assert leaders.read("n3") == left
+    assert leaders.read("n3") == expected
 
 
-def tell_all(leaders: Leaders, source: str, to: str) -> None:
-    """Let what ``source`` has written arrive at ``to`` at last."""
+def replicate_all(leaders: Leaders, source: str, to: str) -> None:
+    """Deliver all writes of ``source`` to ``to``."""
     core = leaders.cores[source]
+    assert isinstance(core, AsyncCore)
     for record in core.log.behind(core.origin, 0, 9):
         core._tell(to, [record], gap=False)
     leaders.run(SECOND)
 
 
-@pytest.mark.parametrize(("core", "left"), [(None, []), (IgnoresUnknownDeletes, [b"a"])])
-def test_a_delete_that_comes_before_its_insert(core: type | None, left: list[bytes]) -> None:
+@pytest.mark.parametrize(("core", "expected"), [(None, []), (IgnoresUnknownDeletes, [b"a"])])
+def test_a_delete_that_arrives_before_its_insert_is_kept(
+    core: type | None, expected: list[bytes]
+) -> None:
     settings = {"causal": False, "relay_after_ns": HOUR_NS}
     leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
     leaders.write("n1", "k", b"a", "one")
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
     leaders.submit("n2", delete("k", "other"))
-    leaders.run(100 * MS, drop=cut("n1", "n3"))
-    tell_all(leaders, "n1", "n3")
-    assert leaders.read("n3") == left
+    leaders.run(100 * MS, drop=on_link("n1", "n3"))
+    replicate_all(leaders, "n1", "n3")
+    assert leaders.read("n3") == expected
 
 
-@pytest.mark.parametrize(("core", "left"), [(None, [[]] * 3), (ForgetsDeletesAtOnce, None)])
-def test_a_deleted_key_stays_deleted(core: type | None, left: list[list[bytes]] | None) -> None:
-    """An older write arrives after the delete, and after whoever has forgotten the delete."""
+@pytest.mark.parametrize(("core", "expected"), [(None, [[]] * 3), (ForgetsDeletesAtOnce, None)])
+def test_a_deleted_key_stays_deleted(core: type | None, expected: list[list[bytes]] | None) -> None:
+    """An older write arrives after the delete, and after an early purge of its tombstone."""
     leaders = Leaders(core_type=core) if core else Leaders()
     leaders.write("n2", "k", b"old", "one")
     leaders.pass_time(MS)
     leaders.submit("n1", delete("k", "other"))
-    leaders.run(400 * MS, drop=of("n2"))
+    leaders.run(400 * MS, drop=involving("n2"))
     leaders.run(2 * SECOND)
-    found = leaders.everywhere()
-    assert found == left if left is not None else found != [[]] * 3
-    if left is not None:
-        assert not any(core.keys.held for core in leaders.cores.values()), "and is forgotten"
+    actual = leaders.everywhere()
+    assert actual == expected if expected is not None else actual != [[]] * 3
+    if expected is not None:
+        assert not any(core.keys.held for core in leaders.cores.values()), "tombstone purged"
 
 
-@pytest.mark.parametrize(("relay_after_ns", "left"), [(500 * MS, [b"a"]), (HOUR_NS, [])])
-def test_a_dead_node_does_not_break_a_ring(relay_after_ns: int, left: list[bytes]) -> None:
+@pytest.mark.parametrize(("relay_after_ns", "expected"), [(500 * MS, [b"a"]), (HOUR_NS, [])])
+def test_a_dead_node_does_not_break_a_ring(relay_after_ns: int, expected: list[bytes]) -> None:
     leaders = Leaders(topology=Topology.RING, relay_after_ns=relay_after_ns)
     leaders.write("n1", "k", b"a", "one")
-    leaders.run(2 * SECOND, drop=of("n2"))
-    assert leaders.read("n3") == left
+    leaders.run(2 * SECOND, drop=involving("n2"))
+    assert leaders.read("n3") == expected
 
 
-@pytest.mark.parametrize(("relay_after_ns", "left"), [(500 * MS, [b"a"]), (HOUR_NS, [])])
-def test_a_write_that_a_dead_leader_had_told_one_other(
-    relay_after_ns: int, left: list[bytes]
+@pytest.mark.parametrize(("relay_after_ns", "expected"), [(500 * MS, [b"a"]), (HOUR_NS, [])])
+def test_a_write_is_relayed_after_its_origin_crashes(
+    relay_after_ns: int, expected: list[bytes]
 ) -> None:
     leaders = Leaders(relay_after_ns=relay_after_ns)
     leaders.write("n1", "k", b"a", "one")
-    leaders.deliver(drop=lambda each: each.to != "n2")
-    leaders.run(2 * SECOND, drop=of("n1"))
-    assert leaders.read("n3") == left
+    leaders.deliver(drop=lambda envelope: envelope.to != "n2")
+    leaders.run(2 * SECOND, drop=involving("n1"))
+    assert leaders.read("n3") == expected
 
 
-@pytest.mark.parametrize(("core", "left"), [(None, [b"a"]), (DoesNotPassOn, [])])
-def test_the_middle_of_a_star_passes_on(core: type | None, left: list[bytes]) -> None:
+@pytest.mark.parametrize(("core", "expected"), [(None, [b"a"]), (DoesNotPassOn, [])])
+def test_the_hub_of_a_star_forwards_writes(core: type | None, expected: list[bytes]) -> None:
     settings = {"topology": Topology.STAR, "relay_after_ns": HOUR_NS}
     leaders = Leaders(core_type=core, **settings) if core else Leaders(**settings)  # type: ignore[arg-type]
     leaders.write("n2", "k", b"a", "one")
     leaders.run(SECOND)
-    assert leaders.read("n3") == left
+    assert leaders.read("n3") == expected
 
 
 @pytest.mark.parametrize("topology", list(Topology))
-def test_a_write_does_not_go_round_for_ever(topology: Topology) -> None:
+def test_a_write_does_not_circulate_forever(topology: Topology) -> None:
     leaders = Leaders(topology=topology)
     leaders.write("n2", "k", b"a", "one")
     leaders.run(SECOND)
@@ -298,23 +313,23 @@ def test_a_write_does_not_go_round_for_ever(topology: Topology) -> None:
         (DropsNothing, 2, False),
     ],
 )
-def test_a_write_whose_leader_died_does_not_go_round_for_ever(
+def test_a_write_whose_origin_crashed_does_not_circulate_forever(
     core: type | None, size: int, ends: bool
 ) -> None:
-    """With two, both live: who drops its own is enough there, and not where its leader is dead."""
+    """Dropping one's own writes ends the loop only while their origin is alive (two nodes)."""
     leaders = Leaders(size, core) if core else Leaders(size)
     leaders.write("n2", "k", b"a", "one")
     leaders.deliver()
     for _ in range(100):
-        leaders.deliver(drop=of("n2") if size == 3 else NOTHING_LOST)
+        leaders.deliver(drop=involving("n2") if size == 3 else NOTHING_LOST)
     assert (not leaders.in_flight) is ends
 
 
-@pytest.mark.parametrize(("waits", "left"), [(True, [b"2"]), (False, [b"1", b"2"])])
-def test_a_new_home_begins_when_it_has_what_the_old_one_wrote(
-    waits: bool, left: list[bytes]
+@pytest.mark.parametrize(("waits", "expected"), [(True, [b"2"]), (False, [b"1", b"2"])])
+def test_a_new_home_leader_waits_for_the_writes_of_the_old_one(
+    waits: bool, expected: list[bytes]
 ) -> None:
-    """Else keys that have one leader each get siblings, which nobody expects there."""
+    """Otherwise a key with a single leader gets siblings, which clients do not expect."""
     leaders = Leaders(core_type=HomeMoves, home=True)
     leaders.write("n1", "k", b"1", "one")
     for core in leaders.cores.values():
@@ -327,17 +342,17 @@ def test_a_new_home_begins_when_it_has_what_the_old_one_wrote(
         assert isinstance(read, storage_pb2.GetResponse)
         leaders.write("n2", "k", b"2", "other", context=read.context)
         leaders.run(SECOND)
-    assert leaders.everywhere() == [left] * 3
+    assert leaders.everywhere() == [expected] * 3
 
 
-def test_a_room_is_booked_twice_by_leaders_that_ask_nobody() -> None:
+def test_a_room_is_double_booked_by_local_compare_and_set() -> None:
     leaders = Leaders(core_type=BooksAlone)
     booked = [
         leaders.submit(node, compare_and_set("room", None, client.encode(), client))
         for node, client in (("n1", "ada"), ("n2", "bob"))
     ]
-    for each in booked:
-        assert isinstance(leaders.replies[each], storage_pb2.CompareAndSetResponse)
+    for request_id in booked:
+        assert isinstance(leaders.replies[request_id], storage_pb2.CompareAndSetResponse)
 
 
 def test_a_room_is_booked_once_only_where_it_has_one_leader() -> None:
@@ -348,23 +363,25 @@ def test_a_room_is_booked_once_only_where_it_has_one_leader() -> None:
     ada = leaders.submit("n1", compare_and_set("room", None, b"ada", "ada"))
     bob = leaders.submit("n2", compare_and_set("room", None, b"bob", "bob"))
     leaders.run(SECOND)
-    refused = [isinstance(leaders.replies[each], Conflict) for each in (ada, bob)]
+    refused = [isinstance(leaders.replies[request_id], Conflict) for request_id in (ada, bob)]
     assert sorted(refused) == [False, True]
     assert leaders.everywhere("room") == [[b"bob" if refused[0] else b"ada"]] * 3
 
 
 @pytest.mark.parametrize(("core", "counted"), [(None, b"2"), (AddsAgain, b"3")])
-def test_a_change_that_is_sent_again_counts_once(core: type | None, counted: bytes) -> None:
+def test_a_duplicated_increment_counts_once(core: type | None, counted: bytes) -> None:
     leaders = Leaders(core_type=core or AsyncCore, versions=Versions.DVV)
     leaders.write("n1", "k", b"1", "one", update=storage_pb2.UPDATE_INCREMENT)
-    again = [Envelope(each.sender, each.to, each.message) for each in leaders.in_flight]
-    leaders.in_flight += again
+    repeated = [
+        Envelope(envelope.sender, envelope.to, envelope.message) for envelope in leaders.in_flight
+    ]
+    leaders.in_flight += repeated
     leaders.write("n2", "k", b"1", "other", update=storage_pb2.UPDATE_INCREMENT)
     leaders.run(SECOND)
     assert leaders.read("n2") == [counted]
 
 
-def test_a_removal_leaves_what_another_client_has_added() -> None:
+def test_a_removal_keeps_a_concurrent_addition() -> None:
     """Unless its client has read that; both additions are of one leader."""
     leaders = Leaders(versions=Versions.DVV)
     leaders.write("n1", "k", b"milk", "one", update=storage_pb2.UPDATE_ADD)
@@ -380,13 +397,13 @@ def test_a_removal_leaves_what_another_client_has_added() -> None:
     assert leaders.everywhere() == [[]] * 3
 
 
-def test_a_put_that_comes_twice_does_not_replace_a_later_one() -> None:
-    """Seed 374 of storm: the home of a key took a doubled message for a second write."""
+def test_a_duplicated_put_does_not_overwrite_a_later_one() -> None:
+    """Seed 374 of storm: the home leader treated a duplicate message as a second write."""
     leaders = Leaders(home=True)
     home = leaders.cores["n1"].home_of("k")
-    away = next(each for each in leaders.names if each != home)
+    away = next(node for node in leaders.names if node != home)
     leaders.submit(away, put("k", b"old", "one"))
-    late = [each for each in leaders.in_flight if each.message.HasField("proposal")]
+    late = [envelope for envelope in leaders.in_flight if envelope.message.HasField("proposal")]
     leaders.settle()
     leaders.submit(home, put("k", b"new", "other"))
     leaders.in_flight += late
@@ -394,11 +411,11 @@ def test_a_put_that_comes_twice_does_not_replace_a_later_one() -> None:
     assert leaders.everywhere() == [[b"new"]] * 3
 
 
-def test_who_lacks_more_than_the_log_has_gets_a_copy() -> None:
+def test_a_leader_that_lags_beyond_the_log_gets_a_snapshot() -> None:
     leaders = Leaders(log_entries_max=2)
     for number in range(6):
         leaders.write("n1", f"k{number}", b"v", "one")
-    leaders.run(SECOND, drop=of("n3"))
+    leaders.run(SECOND, drop=involving("n3"))
     assert leaders.read("n3", "k0") == []
     leaders.run(SECOND)
     assert [leaders.read("n3", f"k{number}") for number in range(6)] == [[b"v"]] * 6
@@ -408,8 +425,8 @@ def test_who_lacks_more_than_the_log_has_gets_a_copy() -> None:
 # Certified.
 
 
-def certified(core: type = CertifiedCore, **settings: object) -> Leaders:
-    """Return three leaders that agree, after their first election."""
+def certified_cluster(core: type = CertifiedCore, **settings: object) -> Leaders:
+    """Return a certified cluster of three after its first election."""
     leaders = Leaders(core_type=core, mode=Mode.CERTIFIED, **settings)
     leaders.run(2 * SECOND)
     return leaders
@@ -417,25 +434,25 @@ def certified(core: type = CertifiedCore, **settings: object) -> Leaders:
 
 def value(result: object) -> list[bytes]:
     assert isinstance(result, storage_pb2.GetResponse)
-    return [each.value for each in result.versions]
+    return [version.value for version in result.versions]
 
 
-def test_the_first_committer_wins_and_the_other_is_told_who_did() -> None:
-    leaders = certified()
+def test_the_first_committer_wins_and_the_conflict_names_it() -> None:
+    leaders = certified_cluster()
     first = leaders.submit("n1", put("k", b"a", "one"))
     second = leaders.submit("n2", put("k", b"b", "other"))
     leaders.run(SECOND)
     results = [leaders.replies[first], leaders.replies[second]]
-    (refused,) = [each for each in results if isinstance(each, OperationError)]
+    (refused,) = [outcome for outcome in results if isinstance(outcome, OperationError)]
     assert isinstance(refused, Conflict)
     assert refused.metadata["winner"] in ("one:1", "other:1")
-    assert len({bytes(value(leaders.answer(each, get("k")))[0]) for each in leaders.names}) == 1
+    assert len({bytes(value(leaders.answer(node, get("k")))[0]) for node in leaders.names}) == 1
 
 
 @pytest.mark.parametrize("check_reads", [True, False])
-def test_an_update_of_what_was_read_is_not_lost(check_reads: bool) -> None:
+def test_check_reads_prevents_a_lost_update(check_reads: bool) -> None:
     """Both read 0 and add 1. Jepsen found this in Galera, which looked at writes alone."""
-    leaders = certified(check_reads=check_reads)
+    leaders = certified_cluster(check_reads=check_reads)
     leaders.answer("n1", put("k", b"0", "one", 1))
     leaders.run(100 * MS)
     read = leaders.answer("n1", get("k"))
@@ -451,36 +468,36 @@ def test_an_update_of_what_was_read_is_not_lost(check_reads: bool) -> None:
 @pytest.mark.parametrize(
     ("keys", "both"), [(("ada", "bob"), True), (("on call", "on call"), False)]
 )
-def test_writes_that_belong_together_need_one_key(keys: tuple[str, str], both: bool) -> None:
+def test_write_skew_is_prevented_only_within_one_key(keys: tuple[str, str], both: bool) -> None:
     """One of two doctors must stay on call. Both see that the other does, and sign off.
 
     This is write skew. The keys that a writer has only read are not compared, as in Galera.
     """
-    leaders = certified(check_reads=True)
+    leaders = certified_cluster(check_reads=True)
     writes = [put(key, b"off", doctor) for key, doctor in zip(keys, ("ada", "bob"), strict=True)]
     for write in writes:
         write.context = leaders.answer("n3", get(write.key)).context  # type: ignore[union-attr]
-    results = [leaders.answer(*each) for each in zip(("n1", "n2"), writes, strict=True)]
-    assert [isinstance(each, Conflict) for each in results] == [False, not both]
+    results = [leaders.answer(*node) for node in zip(("n1", "n2"), writes, strict=True)]
+    assert [isinstance(outcome, Conflict) for outcome in results] == [False, not both]
 
 
 @pytest.mark.parametrize(
-    ("core", "clean", "left"),
+    ("core", "clean", "expected"),
     [
         (CertifiedCore, [], [b"new"] * 3),
         (KeepsAnIndex, ["n1"], [b"late", b"new", b"new"]),
         (KeepsAnIndex, ["n1", "n2", "n3"], [b"late"] * 3),
     ],
 )
-def test_a_write_that_comes_late_is_refused_by_all(
-    core: type, clean: list[str], left: list[bytes]
+def test_a_write_based_on_an_old_version_is_rejected_by_all(
+    core: type, clean: list[str], expected: list[bytes]
 ) -> None:
-    """Its writer has read the key before it changed, and the change is long applied everywhere.
+    """The writer read the key before a change that all nodes have long since applied.
 
-    Where an index says what has changed, nodes that clean it up at different times judge
-    differently for ever. If all do on a report that overtakes the write, the change is lost.
+    With a certification index, nodes that prune it at different times diverge permanently. If all
+    prune it before the write arrives, the change is a lost update.
     """
-    leaders = certified(core, check_reads=True)
+    leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
     late.context = leaders.answer("n2", get("k")).context  # type: ignore[union-attr]
     leaders.answer("n1", put("k", b"new", "one"))
@@ -489,38 +506,38 @@ def test_a_write_that_comes_late_is_refused_by_all(
         leaders.cores[node].clean_up()
     leaders.answer("n2", late)
     leaders.run(SECOND)
-    assert held(leaders) == left
+    assert applied_values(leaders) == expected
 
 
 @pytest.mark.parametrize(("core", "refused"), [(CertifiedCore, False), (KeepsTheRefused, True)])
-def test_a_write_that_was_refused_stands_in_nobodys_way(core: type, refused: bool) -> None:
-    leaders = certified(core, check_reads=True)
+def test_a_rejected_write_does_not_block_later_writes(core: type, refused: bool) -> None:
+    leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
     late.context = leaders.answer("n2", get("k")).context  # type: ignore[union-attr]
     leaders.answer("n1", put("k", b"new", "one"))
     assert isinstance(leaders.answer("n2", late), Conflict)
-    again = put("k", b"again", "other", 2)
-    again.context = leaders.answer("n2", get("k")).context  # type: ignore[union-attr]
-    assert isinstance(leaders.answer("n2", again), Conflict) is refused
+    repeated = put("k", b"again", "other", 2)
+    repeated.context = leaders.answer("n2", get("k")).context  # type: ignore[union-attr]
+    assert isinstance(leaders.answer("n2", repeated), Conflict) is refused
 
 
-@pytest.mark.parametrize(("core", "alike"), [(CertifiedCore, True), (JudgesByWhoItIs, False)])
-def test_all_leaders_come_to_one_verdict(core: type, alike: bool) -> None:
-    leaders = certified(core, check_reads=True)
+@pytest.mark.parametrize(("core", "agree"), [(CertifiedCore, True), (JudgesByWhoItIs, False)])
+def test_all_leaders_come_to_one_verdict(core: type, agree: bool) -> None:
+    leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
     late.context = leaders.answer("n2", get("k")).context  # type: ignore[union-attr]
     leaders.answer("n1", put("k", b"new", "one"))
     leaders.answer("n2", late)
     leaders.run(SECOND)
-    assert (len(set(held(leaders))) == 1) is alike
+    assert (len(set(applied_values(leaders))) == 1) is agree
 
 
-@pytest.mark.parametrize(("core", "alike"), [(CertifiedCore, True), (KeepsAnIndex, False)])
-def test_who_gets_a_copy_judges_as_the_others_do(
-    core: type, alike: bool, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize(("core", "agree"), [(CertifiedCore, True), (KeepsAnIndex, False)])
+def test_a_node_restored_from_a_snapshot_certifies_like_the_others(
+    core: type, agree: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     keep_logs_short(monkeypatch, 5)
-    leaders = certified(core, check_reads=True)
+    leaders = certified_cluster(core, check_reads=True)
     late = put("k", b"late", "other")
     late.context = leaders.answer("n1", get("k")).context  # type: ignore[union-attr]
     write_without_n3(leaders)
@@ -528,69 +545,71 @@ def test_who_gets_a_copy_judges_as_the_others_do(
     assert leaders.cores["n3"].raft.replica.machine.applied_index > 20
     leaders.answer("n1", late)
     leaders.run(SECOND)
-    assert (len(set(held(leaders))) == 1) is alike
+    assert (len(set(applied_values(leaders))) == 1) is agree
 
 
 @pytest.mark.parametrize(("entries", "ends"), [(5, True), (1_000_000, False)])
-def test_the_log_does_not_grow_while_a_leader_sleeps(
+def test_the_log_stays_bounded_while_a_leader_is_unreachable(
     entries: int, ends: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It is not kept for the sleeper, who gets a copy of the state when it wakes up."""
+    """The log is not retained for that leader, which gets a snapshot when it returns."""
     keep_logs_short(monkeypatch, entries)
-    leaders = certified()
+    leaders = certified_cluster()
     write_without_n3(leaders)
     log = leaders.cores["n1"].raft.replica.log
     assert (log.last_index - log.start_index < 25) is ends
     leaders.run(3 * SECOND)
-    assert held(leaders) == [b"new"] * 3
+    assert applied_values(leaders) == [b"new"] * 3
 
 
 def keep_logs_short(monkeypatch: pytest.MonkeyPatch, entries: int) -> None:
-    """Let a snapshot take the place of so many entries."""
+    """Take a snapshot every ``entries`` entries."""
 
     def short(settings: MultiLeaderSettings) -> RaftSettings:
-        made = raft_settings(settings)
-        return replace(made, snapshot_entries=entries, snapshot_trailing_entries=0)
+        defaults = raft_settings(settings)
+        return replace(defaults, snapshot_entries=entries, snapshot_trailing_entries=0)
 
     monkeypatch.setattr(certified_module, "raft_settings", short)
 
 
 def write_without_n3(leaders: Leaders) -> None:
-    """Write k, and another key forty times, while n3 hears of nothing."""
-    orders = next(each for each in ("n1", "n2") if leaders.cores[each].status().leader != "n3")
+    """Write k, and another key forty times, while n3 is isolated."""
+    raft_leader = next(node for node in ("n1", "n2") if leaders.cores[node].status().leader != "n3")
     for number in range(41):
         key, value = ("other", b"") if number else ("k", b"new")
-        leaders.submit(orders, put(key, value, "one", number + 1))
-        leaders.run(20 * MS, drop=of("n3"))
+        leaders.submit(raft_leader, put(key, value, "one", number + 1))
+        leaders.run(20 * MS, drop=involving("n3"))
 
 
-def held(leaders: Leaders) -> list[bytes]:
+def applied_values(leaders: Leaders) -> list[bytes]:
     """Return what each leader has applied of k."""
-    return [each.raft.replica.machine.get("k").value for each in leaders.cores.values()]
+    return [core.raft.replica.machine.get("k").value for core in leaders.cores.values()]
 
 
 @pytest.mark.parametrize("read", list(Read))
 def test_a_read_waits_for_what_its_leader_has_not_applied(read: Read) -> None:
-    leaders = certified(read=read)
-    orders = leaders.cores["n1"].status().leader
-    behind = next(each for each in leaders.names if each != orders)
-    leaders.answer(orders, put("k", b"new", "one"), drop=lambda each: each.to == behind)
-    asked = leaders.submit(behind, storage_pb2.GetRequest(key="k"))
+    leaders = certified_cluster(read=read)
+    raft_leader = leaders.cores["n1"].status().leader
+    behind = next(node for node in leaders.names if node != raft_leader)
+    leaders.answer(
+        raft_leader, put("k", b"new", "one"), drop=lambda envelope: envelope.to == behind
+    )
+    number = leaders.submit(behind, storage_pb2.GetRequest(key="k"))
     if read is Read.LOCAL:
-        assert value(leaders.replies[asked]) == []
+        assert value(leaders.replies[number]) == []
     else:
         leaders.run(SECOND)
-        assert value(leaders.replies[asked]) == [b"new"]
+        assert value(leaders.replies[number]) == [b"new"]
 
 
 @pytest.mark.parametrize("reads", list(Read))
-def test_who_is_cut_off_does_not_write_and_reads_only_what_is_old(reads: Read) -> None:
-    leaders = certified(read=reads)
+def test_an_isolated_leader_cannot_write_and_serves_only_stale_reads(reads: Read) -> None:
+    leaders = certified_cluster(read=reads)
     write = leaders.submit("n3", put("k", b"a"), timeout_ns=SECOND)
     leaders.submit("n1", put("k", b"b", "other"))
-    leaders.run(SECOND, drop=of("n3"))
+    leaders.run(SECOND, drop=involving("n3"))
     read = leaders.submit("n3", storage_pb2.GetRequest(key="k"), timeout_ns=SECOND)
-    leaders.run(2 * SECOND, drop=of("n3"))
+    leaders.run(2 * SECOND, drop=involving("n3"))
     assert isinstance(leaders.replies[write], OperationError)
     if reads is Read.LOCAL:
         assert value(leaders.replies[read]) == []
@@ -598,42 +617,46 @@ def test_who_is_cut_off_does_not_write_and_reads_only_what_is_old(reads: Read) -
         assert isinstance(leaders.replies[read], OperationError)
 
 
-@pytest.mark.parametrize(("core", "left"), [(CertifiedCore, [b"a"]), (AnswersBeforeTheFlush, [])])
-def test_what_was_acknowledged_survives_the_loss_of_power_everywhere(
-    core: type, left: list[bytes]
+@pytest.mark.parametrize(
+    ("core", "expected"), [(CertifiedCore, [b"a"]), (AnswersBeforeTheFlush, [])]
+)
+def test_acknowledged_writes_survive_a_cluster_wide_power_loss(
+    core: type, expected: list[bytes]
 ) -> None:
-    leaders = certified(core)
+    leaders = certified_cluster(core)
     assert isinstance(leaders.answer("n1", put("k", b"a")), storage_pb2.PutResponse)
     leaders.in_flight.clear()
     for node in leaders.names:
         leaders.start(node)
     leaders.run(3 * SECOND)
-    assert value(leaders.answer("n2", get("k"))) == left
+    assert value(leaders.answer("n2", get("k"))) == expected
 
 
 @pytest.mark.parametrize(("pause_ns", "refused"), [(0, 2), (100 * MS, 0)])
-def test_who_writes_a_hot_key_waits_for_the_others_or_is_refused(
+def test_writes_to_a_hot_key_conflict_unless_they_are_spaced_out(
     pause_ns: int, refused: int
 ) -> None:
-    leaders = certified()
-    asked = []
+    leaders = certified_cluster()
+    numbers = []
     for node in leaders.names:
-        asked.append(leaders.submit(node, put("k", b"a", f"client of {node}")))
+        numbers.append(leaders.submit(node, put("k", b"a", f"client of {node}")))
         leaders.run(pause_ns)
     leaders.run(SECOND)
-    assert sum(isinstance(leaders.replies[each], Conflict) for each in asked) == refused
+    assert (
+        sum(isinstance(leaders.replies[request_id], Conflict) for request_id in numbers) == refused
+    )
 
 
-@pytest.mark.parametrize(("sequence", "left"), [(1, [b"b"]), (2, [b"a"])])
-def test_a_write_that_is_sent_again_through_another_leader_takes_effect_once(
-    sequence: int, left: list[bytes]
+@pytest.mark.parametrize(("sequence", "expected"), [(1, [b"b"]), (2, [b"a"])])
+def test_a_write_retried_at_another_leader_takes_effect_once(
+    sequence: int, expected: list[bytes]
 ) -> None:
-    """If it has the number that it had the first time."""
-    leaders = certified()
+    """Only if the retry keeps its sequence number."""
+    leaders = certified_cluster()
     leaders.submit("n1", put("k", b"a", "one", 1))
     leaders.run(100 * MS)
     leaders.answer("n2", put("k", b"b", "other", 1))
     leaders.run(100 * MS)
-    again = leaders.answer("n3", put("k", b"a", "one", sequence))
-    assert isinstance(again, storage_pb2.PutResponse)
-    assert value(leaders.answer("n3", get("k"))) == left
+    repeated = leaders.answer("n3", put("k", b"a", "one", sequence))
+    assert isinstance(repeated, storage_pb2.PutResponse)
+    assert value(leaders.answer("n3", get("k"))) == expected

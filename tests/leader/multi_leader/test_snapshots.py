@@ -1,4 +1,4 @@
-"""Copies of all keys for a leader that was away for longer than the log reaches."""
+"""Snapshot transfer to a leader that lags beyond the start of the log."""
 
 from itertools import groupby, product
 
@@ -10,101 +10,105 @@ from replication.protocol import Family
 from tests.support.harness.multi_leader_cluster import Leaders
 from tests.support.harness.raft_cluster import MS, SECOND, Envelope, Rule, delete, get
 
-AWAY: Rule = lambda each: "n3" in (each.sender, each.to)  # noqa: E731
+INVOLVES_N3: Rule = lambda envelope: "n3" in (envelope.sender, envelope.to)  # noqa: E731
 
 
-def page(each: Envelope) -> messages.Page | None:
-    """Return the part of a copy that a message brings."""
-    message = each.message
-    assert isinstance(message, messages.MultiLeaderMessage), "leaders speak so"
+def page_of(envelope: Envelope) -> messages.Page | None:
+    """Return the snapshot page in a message, or None."""
+    message = envelope.message
+    assert isinstance(message, messages.MultiLeaderMessage), "expected a MultiLeaderMessage"
     return message.page if message.HasField("page") else None
 
 
-def part(number: int) -> Rule:
-    """Parts of copies from this one on."""
-    return lambda each: (found := page(each)) is not None and found.page >= number
+def pages_from(number: int) -> Rule:
+    """Match the snapshot pages from page ``number`` on."""
+    return lambda envelope: (
+        (snapshot_page := page_of(envelope)) is not None and snapshot_page.page >= number
+    )
 
 
-def brings_news(each: Envelope) -> bool:
-    """Tell whether a message brings writes one by one."""
-    return bool(each.message.news.records)  # type: ignore[attr-defined]
+def carries_records(envelope: Envelope) -> bool:
+    """Return whether a message carries log records."""
+    return bool(envelope.message.news.records)  # type: ignore[attr-defined]
 
 
-def lagging() -> Leaders:
+def cluster_with_lagging_n3() -> Leaders:
     """Return leaders of which n3 lacks six keys, and gets them one by one."""
     leaders = Leaders(log_entries_max=1, copy_bytes_max=1, relay_after_ns=100 * MS)
     for number in range(6):
         leaders.write("n1", f"k{number}", b"v", "one")
-    leaders.run(200 * MS, drop=AWAY)
+    leaders.run(200 * MS, drop=INVOLVES_N3)
     return leaders
 
 
-def held(leaders: Leaders, node: str) -> int:
+def visible_key_count(leaders: Leaders, node: str) -> int:
     """Return how many of the keys ``node`` shows."""
     return sum(leaders.read(node, f"k{number}") == [b"v"] for number in range(6))
 
 
-def test_a_copy_shows_no_reply_before_its_post() -> None:
+def test_a_snapshot_exposes_no_reply_before_its_post() -> None:
     leaders = Leaders(log_entries_max=1, copy_bytes_max=1)
     leaders.write("n1", "post", b"who?", "one")
-    leaders.run(10 * MS, drop=AWAY)
+    leaders.run(10 * MS, drop=INVOLVES_N3)
     leaders.write("n2", "a reply", b"me", "other")
-    leaders.run(10 * MS, drop=AWAY)
+    leaders.run(10 * MS, drop=INVOLVES_N3)
     leaders.write("n1", "more", b"1", "one")
-    leaders.run(100 * MS, drop=AWAY)
-    leaders.run(100 * MS, drop=part(1))  # the reply is on the first part, the post on the last
+    leaders.run(100 * MS, drop=INVOLVES_N3)
+    leaders.run(
+        100 * MS, drop=pages_from(1)
+    )  # the reply is on the first page, the post on the last
     assert leaders.read("n3", "a reply") == []
     leaders.run(SECOND)
     assert leaders.read("n3", "a reply") == [b"me"]
     assert leaders.read("n3", "post") == [b"who?"]
 
 
-def test_a_copy_is_what_its_sender_held_at_one_moment() -> None:
-    """Else a reply to it would not name all that its writer had read."""
-    leaders = lagging()
-    leaders.run(50 * MS, drop=part(3))
+def test_a_snapshot_is_the_state_of_its_sender_at_one_moment() -> None:
+    """Otherwise a later write would not record all of its causal dependencies."""
+    leaders = cluster_with_lagging_n3()
+    leaders.run(50 * MS, drop=pages_from(3))
     for key in ("k0", "k5"):  # one has been sent already
         leaders.write("n1", key, b"newer", "one")
     shown = []
 
-    def look(each: Envelope) -> bool:
+    def record_reads(envelope: Envelope) -> bool:
         shown.append([*leaders.read("n3", "k0"), *leaders.read("n3", "k5")])
-        return "n2" in (each.sender, each.to) or brings_news(each)
+        return "n2" in (envelope.sender, envelope.to) or carries_records(envelope)
 
-    leaders.run(SECOND, drop=look)
-    assert [each for each, _ in groupby(shown)] == [[], [b"v", b"v"], [b"newer", b"newer"]]
+    leaders.run(SECOND, drop=record_reads)
+    assert [values for values, _ in groupby(shown)] == [[], [b"v", b"v"], [b"newer", b"newer"]]
 
 
 @pytest.mark.parametrize("node", ["n1", "n3"])
-def test_a_copy_begins_anew_when_one_of_the_two_restarts(node: str) -> None:
-    leaders = lagging()
-    leaders.run(50 * MS, drop=part(3))
+def test_a_snapshot_transfer_restarts_when_either_node_restarts(node: str) -> None:
+    leaders = cluster_with_lagging_n3()
+    leaders.run(50 * MS, drop=pages_from(3))
     leaders.start(node)
-    leaders.run(50 * MS, drop=part(3))
-    assert held(leaders, "n3") == 0
+    leaders.run(50 * MS, drop=pages_from(3))
+    assert visible_key_count(leaders, "n3") == 0
     leaders.run(SECOND)
-    assert held(leaders, "n3") == 6
+    assert visible_key_count(leaders, "n3") == 6
 
 
-def test_late_and_doubled_parts_change_nothing() -> None:
-    leaders = lagging()
-    leaders.run(50 * MS, drop=part(3))
-    late = [each for each in leaders.delivered if page(each)]
+def test_delayed_and_duplicated_pages_change_nothing() -> None:
+    leaders = cluster_with_lagging_n3()
+    leaders.run(50 * MS, drop=pages_from(3))
+    late = [envelope for envelope in leaders.delivered if page_of(envelope)]
     leaders.start("n1")
-    leaders.run(50 * MS, drop=part(3))
-    for each in reversed(late):
-        leaders.receive(each.to, each.sender, each.message)
+    leaders.run(50 * MS, drop=pages_from(3))
+    for envelope in reversed(late):
+        leaders.receive(envelope.to, envelope.sender, envelope.message)
     leaders.run(150 * MS)
-    assert held(leaders, "n3") == 6
-    for each in late:
-        leaders.receive(each.to, each.sender, each.message)
+    assert visible_key_count(leaders, "n3") == 6
+    for envelope in late:
+        leaders.receive(envelope.to, envelope.sender, envelope.message)
     leaders.write("n1", "k0", b"newer", "one")
     leaders.run(50 * MS)
     assert leaders.read("n3", "k0") == [b"newer"]
 
 
-def test_a_copy_brings_no_deleted_key_back() -> None:
-    """It began before the delete, which all have heard of since, and forgotten."""
+def test_a_snapshot_does_not_resurrect_a_deleted_key() -> None:
+    """The snapshot predates a delete whose tombstone has been purged since."""
     leaders = Leaders(log_entries_max=1, copy_bytes_max=1, causal=False)
     leaders.write("n1", "z", b"1", "one")
     leaders.run(100 * MS)
@@ -112,21 +116,28 @@ def test_a_copy_brings_no_deleted_key_back() -> None:
     body = delete("z", "third")
     body.context = context
     leaders.submit("n3", body)
-    leaders.run(100 * MS, drop=lambda each: "n1" in (each.sender, each.to))
+    leaders.run(100 * MS, drop=lambda envelope: "n1" in (envelope.sender, envelope.to))
     for number in range(6):
         leaders.write("n2", f"k{number}", b"v", "other")
-    leaders.run(100 * MS, drop=AWAY)
+    leaders.run(100 * MS, drop=INVOLVES_N3)
 
-    def first_part(each: Envelope) -> bool:
-        return "n2" in (each.sender, each.to) or brings_news(each) or part(1)(each)
+    def all_but_first_page(envelope: Envelope) -> bool:
+        return (
+            "n2" in (envelope.sender, envelope.to)
+            or carries_records(envelope)
+            or pages_from(1)(envelope)
+        )
 
-    leaders.run(SECOND, drop=first_part)
+    leaders.run(SECOND, drop=all_but_first_page)
     assert leaders.read("n1", "z") == [b"1"]
-    leaders.run(SECOND, drop=lambda each: "n2" in (each.sender, each.to) or part(1)(each))
+    leaders.run(
+        SECOND,
+        drop=lambda envelope: "n2" in (envelope.sender, envelope.to) or pages_from(1)(envelope),
+    )
     assert leaders.read("n1", "z") == []
-    assert "z" not in leaders.cores["n3"].keys.held, "it has forgotten the delete"
+    assert "z" not in leaders.cores["n3"].keys.held, "the tombstone is purged"
     leaders.run(SECOND)
-    assert held(leaders, "n3") == 6
+    assert visible_key_count(leaders, "n3") == 6
     assert leaders.everywhere("z") == [[]] * 3
 
 
@@ -142,7 +153,7 @@ def test_a_copy_brings_no_deleted_key_back() -> None:
         ),
     ],
 )
-def test_the_swarm_finds_a_copy_that_shows_before_it_is_whole(
+def test_the_fuzzer_finds_a_partly_installed_snapshot(
     leader: str, name: str, broken: set[str]
 ) -> None:
     raw = {
@@ -154,4 +165,4 @@ def test_the_swarm_finds_a_copy_that_shows_before_it_is_whole(
         "swarm": {"nodes": [3], "keys": [5, 9], "fault_kinds": ["restart", "partition", "wipe"]},
     }
     results = [*swarm(raw, "copies", product(range(1, 9), [Family.LEADER]))]
-    assert {each.failure.check for each in results if each.failure is not None} == broken
+    assert {outcome.failure.check for outcome in results if outcome.failure is not None} == broken

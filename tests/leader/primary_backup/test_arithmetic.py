@@ -1,4 +1,4 @@
-"""The arithmetic that primary-backup rests on, against brute force; its log and its way back."""
+"""Primary-backup: quorum arithmetic against brute force, the log, rewinding and settings."""
 
 from itertools import combinations
 
@@ -33,18 +33,22 @@ def test_with_fewer_standbys_some_majority_misses_a_write(members: int) -> None:
 def test_reached_by_is_the_highest_level_that_so_many_have_reached(
     levels: list[int], count: int
 ) -> None:
-    reached = [level for level in range(10) if sum(each >= level for each in levels) >= count]
+    reached = [
+        level
+        for level in range(10)
+        if sum(reached_level >= level for reached_level in levels) >= count
+    ]
     assert reached_by(levels, count) == (max(reached) if reached else 0)
 
 
 def record(epoch: int, key: str = "", value: bytes = b"") -> bytes:
-    found = primary_backup_pb2.LogRecord(epoch=epoch)
+    result = primary_backup_pb2.LogRecord(epoch=epoch)
     if key:
-        found.changes.add(key=key).version.value = value
-    return found.SerializeToString()
+        result.changes.add(key=key).version.value = value
+    return result.SerializeToString()
 
 
-def filled(*epochs: int) -> Log:
+def log_of(*epochs: int) -> Log:
     log = Log()
     for number, epoch in enumerate(epochs, 1):
         log.append(epoch, record(epoch, f"k{number % 3}", b"%d" % number))
@@ -56,18 +60,18 @@ EPOCHS = st.lists(st.integers(1, 4), max_size=12).map(sorted)
 
 @given(EPOCHS, st.integers(0, 12), st.integers(0, 5))
 def test_last_not_above_passes_whole_epochs(epochs: list[int], index: int, epoch: int) -> None:
-    found = filled(*epochs).last_not_above(index, epoch)
+    result = log_of(*epochs).last_not_above(index, epoch)
     fits = [
-        each
-        for each in range(min(index, len(epochs)) + 1)
-        if each == 0 or epochs[each - 1] <= epoch
+        candidate
+        for candidate in range(min(index, len(epochs)) + 1)
+        if candidate == 0 or epochs[candidate - 1] <= epoch
     ]
-    assert found == max(fits)
+    assert result == max(fits)
 
 
 @given(EPOCHS, st.integers(0, 12))
 def test_a_trimmed_log_still_knows_where_each_epoch_began(epochs: list[int], until: int) -> None:
-    log = filled(*epochs)
+    log = log_of(*epochs)
     log.take_writes()
     until = min(until, len(epochs))
     log.trim(until)
@@ -77,8 +81,8 @@ def test_a_trimmed_log_still_knows_where_each_epoch_began(epochs: list[int], unt
     assert [copy.epoch_at(index) for index in range(1, until + 1)] == epochs[:until]
 
 
-def test_what_was_cut_is_erased_before_new_records_are_written() -> None:
-    log = filled(1, 1, 1)
+def test_truncated_records_are_erased_before_new_ones_are_written() -> None:
+    log = log_of(1, 1, 1)
     log.take_writes()
     assert len(log.truncate(2)) == 2
     log.append(2, record(2))
@@ -92,14 +96,16 @@ def test_what_was_cut_is_erased_before_new_records_are_written() -> None:
 
 
 @pytest.mark.parametrize(
-    ("saved", "said"),
+    ("saved", "expected_text"),
     [
         ([(log_key(2), 1, record(1))], "expected index 1"),
         ([(log_key(1), 2, record(2)), (log_key(2), 1, record(1))], "term 1 follows 2"),
     ],
 )
-def test_a_log_with_a_gap_is_corrupt(saved: list[tuple[bytes, int, bytes]], said: str) -> None:
-    with pytest.raises(CorruptStore, match=said):
+def test_a_log_with_a_gap_is_corrupt(
+    saved: list[tuple[bytes, int, bytes]], expected_text: str
+) -> None:
+    with pytest.raises(CorruptStore, match=expected_text):
         Log().load(saved)
 
 
@@ -124,14 +130,14 @@ def test_rewinding_restores_every_earlier_state(
         (PrimaryBackupSettings(mode=Mode.SYNC), 3, True),
         (PrimaryBackupSettings(mode=Mode.SYNC, remove_standby_after_ns=MS), 3, True),
         (PrimaryBackupSettings(mode=Mode.ASYNC), 3, False),
-        (PrimaryBackupSettings(mode=Mode.ASYNC), 1, True),  # nobody to fail over to
+        (PrimaryBackupSettings(mode=Mode.ASYNC), 1, True),  # no standby to fail over to
         (PrimaryBackupSettings(fencing=False), 5, False),
         (PrimaryBackupSettings(semi_sync_standbys=1), 3, True),
         (PrimaryBackupSettings(semi_sync_standbys=1), 5, False),
         (PrimaryBackupSettings(async_after_ns=MS), 3, False),
     ],
 )
-def test_only_these_settings_promise_that_nothing_is_lost(
+def test_only_lossless_settings_guarantee_durability(
     settings: PrimaryBackupSettings, members: int, lossless: bool
 ) -> None:
     assert is_lossless(settings, members) is lossless
@@ -139,24 +145,27 @@ def test_only_these_settings_promise_that_nothing_is_lost(
 
 
 @pytest.mark.parametrize(
-    ("settings", "said"),
+    ("settings", "expected_text"),
     [
         (PrimaryBackupSettings(mode=Mode.ASYNC), "loses the acknowledged writes"),
-        (PrimaryBackupSettings(mode=Mode.ASYNC, fencing=False), "beside the new"),
-        (PrimaryBackupSettings(fencing=False), "is lost"),
+        (
+            PrimaryBackupSettings(mode=Mode.ASYNC, fencing=False),
+            "keeps acknowledging writes (split brain)",
+        ),
+        (PrimaryBackupSettings(fencing=False), "those writes are lost"),
         (PrimaryBackupSettings(async_after_ns=200 * MS), "slow for 200ms"),
         (PrimaryBackupSettings(semi_sync_standbys=1), "if every majority"),
         (PrimaryBackupSettings(), "linearizable"),
     ],
 )
-def test_the_promise_says_what_the_settings_are_worth(
-    settings: PrimaryBackupSettings, said: str
+def test_the_guarantee_sentence_reflects_the_settings(
+    settings: PrimaryBackupSettings, expected_text: str
 ) -> None:
-    assert said in backend.promises(settings, 3).sentence
+    assert expected_text in backend.promises(settings, 3).sentence
     assert backend.promises(settings, 3).sentence.endswith(".")
 
 
-def test_every_problem_names_its_setting_and_what_would_do() -> None:
+def test_every_problem_names_its_setting_and_the_valid_values() -> None:
     settings = PrimaryBackupSettings(
         mode=Mode.ASYNC,
         semi_sync_standbys=9,
@@ -169,9 +178,9 @@ def test_every_problem_names_its_setting_and_what_would_do() -> None:
     assert list(settings.problems(3)) == [
         "log_records_max is 0, expected at least 1",
         "semi_sync_standbys is 9, expected 1 to 2",
-        'semi_sync_standbys is set, expected mode = "semi_sync" with it',
-        'async_after is set, expected mode = "semi_sync" with it',
-        'remove_standby_after is set, expected mode = "sync" with it',
+        'semi_sync_standbys is set, but requires mode = "semi_sync"',
+        'async_after is set, but requires mode = "semi_sync"',
+        'remove_standby_after is set, but requires mode = "sync"',
         "lease is 100ms, expected at least 3 x heartbeat = 150ms",
         "detection_timeout is 100ms, expected at least 1.1 x lease = 110ms",
     ]

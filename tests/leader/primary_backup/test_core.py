@@ -1,4 +1,4 @@
-"""What operators of PostgreSQL, MySQL and Redis know from their failovers, step by step."""
+"""Primary-backup acknowledgement, reads and failover, as in PostgreSQL, MySQL and Redis."""
 
 import pytest
 
@@ -36,7 +36,7 @@ def test_async_acknowledges_what_no_standby_has() -> None:
     assert [cluster.value(other, "k") for other in cluster.others(primary)] == [None, None]
 
 
-def test_semi_sync_waits_for_as_many_standbys_as_it_was_told() -> None:
+def test_semi_sync_waits_for_the_configured_number_of_standbys() -> None:
     cluster = Cluster(5, semi_sync_standbys=3)
     primary = cluster.primary()
     first, second, *_ = cluster.others(primary)
@@ -46,40 +46,40 @@ def test_semi_sync_waits_for_as_many_standbys_as_it_was_told() -> None:
     number = cluster.ask(primary, put("k", b"2", sequence=2), timeout_ns=100 * MS)
     assert number not in cluster.results
     cluster.run(101)
-    # Two standbys hold it, which is enough for every majority: it is not lost, only not promised.
+    # Two standbys hold it, which is enough for every majority: it is not lost, only unacknowledged.
     assert cluster.results[number] == QuorumTimeout(3, 4)
 
 
-def test_sync_writes_stop_while_a_standby_is_gone_and_go_on_when_it_is_back() -> None:
+def test_sync_writes_block_while_a_standby_is_down_and_resume_when_it_returns() -> None:
     cluster = Cluster(mode=Mode.SYNC)
     primary = cluster.primary()
-    gone = cluster.others(primary)[0]
-    cluster.kill(gone)
+    failed = cluster.others(primary)[0]
+    cluster.kill(failed)
     number = cluster.ask(primary, put("k", b"v"), timeout_ns=10 * SECOND)
     cluster.run(1000)
     assert number not in cluster.results
     assert read(cluster, primary, "k") == b"v", "a majority has it, so readers may"
-    cluster.start(gone)
+    cluster.start(failed)
     cluster.run(200)
     assert isinstance(cluster.results[number], PUT)
 
 
-def test_sync_goes_on_without_a_standby_that_was_removed_and_waits_for_it_again() -> None:
+def test_sync_continues_without_a_removed_standby_and_waits_for_it_once_it_returns() -> None:
     cluster = Cluster(mode=Mode.SYNC, remove_standby_after_ns=200 * MS)
     primary = cluster.primary()
-    gone, other = cluster.others(primary)
-    cluster.kill(gone)
+    failed, other = cluster.others(primary)
+    cluster.kill(failed)
     number = cluster.ask(primary, put("k", b"v"), timeout_ns=10 * SECOND)
     cluster.run(300)
     assert isinstance(cluster.results[number], PUT)
-    cluster.start(gone)
+    cluster.start(failed)
     cluster.run(300)
-    told = [each.acknowledgement_changed for each in cluster.told("acknowledgement_changed")]
-    assert [each.standbys for each in told] == [1, 2]
-    assert gone in told[0].reason
+    changes = [event.acknowledgement_changed for event in cluster.told("acknowledgement_changed")]
+    assert [change.standbys for change in changes] == [1, 2]
+    assert failed in changes[0].reason
     # Never fewer than any majority needs: without both nothing is acknowledged.
-    cluster.isolate(primary, gone)
-    cluster.kill(gone)
+    cluster.isolate(primary, failed)
+    cluster.kill(failed)
     number = cluster.ask(primary, put("k", b"w", sequence=2), timeout_ns=10 * SECOND)
     cluster.run(290)
     assert number not in cluster.results
@@ -87,7 +87,7 @@ def test_sync_goes_on_without_a_standby_that_was_removed_and_waits_for_it_again(
 
 
 def test_semi_sync_falls_back_to_async_and_returns_when_standbys_have_caught_up() -> None:
-    """MySQL's default: after the timeout a commit no longer waits for anybody."""
+    """MySQL's default: after the timeout a commit waits for no standby."""
     cluster = Cluster(async_after_ns=200 * MS, fencing=False)
     primary = cluster.primary()
     cluster.isolate(primary)
@@ -98,13 +98,13 @@ def test_semi_sync_falls_back_to_async_and_returns_when_standbys_have_caught_up(
     assert isinstance(cluster.result(primary, put("k", b"2", sequence=2)), PUT)
     cluster.mend()
     cluster.run(100)
-    told = [
-        each.acknowledgement_changed.standbys for each in cluster.told("acknowledgement_changed")
+    changes = [
+        event.acknowledgement_changed.standbys for event in cluster.told("acknowledgement_changed")
     ]
-    assert told == [0, 1]
+    assert changes == [0, 1]
 
 
-def test_a_compare_and_set_is_decided_against_what_is_not_acknowledged_yet() -> None:
+def test_a_compare_and_set_sees_unacknowledged_writes() -> None:
     cluster = Cluster()
     primary = cluster.primary()
     cluster.isolate(primary)
@@ -112,16 +112,16 @@ def test_a_compare_and_set_is_decided_against_what_is_not_acknowledged_yet() -> 
     lost = cluster.ask(primary, compare_and_set("k", None, b"2", "b"))
     won = cluster.ask(primary, compare_and_set("k", b"1", b"3", "c"))
     removed = cluster.ask(primary, delete("k", "d"))
-    again = cluster.ask(primary, compare_and_set("k", None, b"4", "e"))
+    recreated = cluster.ask(primary, compare_and_set("k", None, b"4", "e"))
     cluster.mend()
     cluster.run(60)
-    assert all(number in cluster.results for number in (waiting, won, removed, again))
+    assert all(number in cluster.results for number in (waiting, won, removed, recreated))
     assert isinstance(cluster.results[lost], Conflict)
     assert isinstance(cluster.results[won], storage_pb2.CompareAndSetResponse)
     assert read(cluster, primary, "k") == b"4"
 
 
-def test_nobody_is_refused_for_a_write_that_may_still_vanish() -> None:
+def test_an_uncommitted_write_causes_no_conflict_response() -> None:
     """Readers do not see it either: first the key would exist, and then it would not."""
     cluster = Cluster()
     old = cluster.primary()
@@ -139,31 +139,31 @@ def test_nobody_is_refused_for_a_write_that_may_still_vanish() -> None:
 
 
 @pytest.mark.parametrize("mode", [Mode.ASYNC, Mode.SEMI_SYNC])
-def test_a_refusal_leaves_after_the_write_to_disk_that_it_is_based_on(mode: Mode) -> None:
+def test_a_conflict_is_returned_only_after_the_conflicting_write_is_persisted(mode: Mode) -> None:
     cluster = Cluster(mode=mode)
     core = cluster.cores[cluster.primary()]
     for number, body in enumerate((put("k", b"1", "a"), compare_and_set("k", None, b"2", "b"))):
         effects = core.submit(cluster.now, number, Request(body, cluster.now_ns + SECOND))
-        assert not any(isinstance(each, Reply) for each in effects)
+        assert not any(isinstance(effect, Reply) for effect in effects)
 
 
 def test_a_new_primary_compares_with_what_its_predecessor_had_acknowledged() -> None:
     """It serves as soon as a majority has answered, before it knows what was committed."""
     cluster = Cluster()
     old = cluster.primary()
-    heir, behind = cluster.others(old)
+    successor, behind = cluster.others(old)
     cluster.cut = {frozenset((old, behind))}
     assert isinstance(cluster.result(old, put("k", b"1", "a")), PUT)
     cluster.kill(old)
     cluster.loses = lambda message: bool(message.replicate.records)
-    assert cluster.successor(old) == heir
-    second = cluster.ask(heir, compare_and_set("k", None, b"2", "b"), timeout_ns=10 * SECOND)
-    third = cluster.ask(heir, compare_and_set("k", b"1", b"3", "c"), timeout_ns=10 * SECOND)
+    assert cluster.successor(old) == successor
+    second = cluster.ask(successor, compare_and_set("k", None, b"2", "b"), timeout_ns=10 * SECOND)
+    third = cluster.ask(successor, compare_and_set("k", b"1", b"3", "c"), timeout_ns=10 * SECOND)
     cluster.loses = lambda _: False
     cluster.run(60)
     assert isinstance(cluster.results[second], Conflict)
     assert isinstance(cluster.results[third], storage_pb2.CompareAndSetResponse)
-    assert read(cluster, heir, "k") == b"3"
+    assert read(cluster, successor, "k") == b"3"
 
 
 # Reads and redirection.
@@ -212,7 +212,7 @@ def test_a_new_primary_reads_only_when_it_knows_what_was_committed() -> None:
     assert read(cluster, new, "k") == b"v"
 
 
-def test_a_primary_refuses_more_than_it_can_hold() -> None:
+def test_a_primary_rejects_writes_beyond_its_unacknowledged_limit() -> None:
     cluster = Cluster(unacknowledged_records_max=2)
     primary = cluster.primary()
     cluster.isolate(primary)
@@ -224,17 +224,21 @@ def test_a_primary_refuses_more_than_it_can_hold() -> None:
 # Failover.
 
 
-def test_a_minority_that_misses_the_primary_replaces_nobody() -> None:
+def test_a_minority_that_suspects_the_primary_causes_no_failover() -> None:
     cluster = Cluster(5)
     primary = cluster.primary()
-    alone = cluster.others(primary)[0]
-    cluster.isolate(alone)
+    isolated = cluster.others(primary)[0]
+    cluster.isolate(isolated)
     cluster.run(2000)
     assert cluster.primaries() == [primary]
-    assert [each.peer_suspected.peer for each in cluster.told("peer_suspected", alone)] == [primary]
+    assert [event.peer_suspected.peer for event in cluster.told("peer_suspected", isolated)] == [
+        primary
+    ]
     cluster.mend()
     cluster.run(100)
-    assert [each.peer_trusted.peer for each in cluster.told("peer_trusted", alone)] == [primary]
+    assert [event.peer_trusted.peer for event in cluster.told("peer_trusted", isolated)] == [
+        primary
+    ]
     assert cluster.cores[primary].replica.state.epoch == 1
 
 
@@ -288,7 +292,7 @@ def test_without_fencing_two_primaries_acknowledge_at_once() -> None:
 
 
 def test_a_voter_refuses_the_old_primary_before_it_knows_the_new_one() -> None:
-    """The promise that makes counting copies safe: no acknowledgement behind a voter's back."""
+    """A voter acknowledges nothing from the old epoch, which makes counting copies safe."""
     cluster = Cluster(3)
     old = cluster.primary()
     voter, other = cluster.others(old)
@@ -312,7 +316,7 @@ def test_a_voter_refuses_the_old_primary_before_it_knows_the_new_one() -> None:
     assert any("superseded" in str(effect) for effect in effects)
 
 
-def test_a_write_that_waited_when_its_primary_was_replaced_is_not_known_to_have_failed() -> None:
+def test_a_write_pending_during_a_failover_has_an_indefinite_result() -> None:
     cluster = Cluster()
     old = cluster.primary()
     cluster.isolate(old)
@@ -321,7 +325,7 @@ def test_a_write_that_waited_when_its_primary_was_replaced_is_not_known_to_have_
     assert cluster.results[number] == LeadershipLost(1)
 
 
-# Who replaces a primary, and when the new one serves.
+# Manual failover and promotion delay.
 
 
 def command(to: str) -> control_pb2.CommandRequest:
@@ -329,7 +333,7 @@ def command(to: str) -> control_pb2.CommandRequest:
     return control_pb2.CommandRequest(transfer_leadership=transfer)
 
 
-def test_with_manual_failover_nobody_writes_until_the_primary_is_back() -> None:
+def test_with_manual_failover_there_is_no_primary_until_the_old_one_returns() -> None:
     cluster = Cluster(failover=FailoverMode.MANUAL, mode=Mode.ASYNC)
     primary = cluster.primary()
     cluster.result(primary, put("k", b"v"))
@@ -344,40 +348,40 @@ def test_with_manual_failover_nobody_writes_until_the_primary_is_back() -> None:
 def test_with_manual_failover_an_operator_replaces_a_dead_primary_only() -> None:
     cluster = Cluster(failover=FailoverMode.MANUAL)
     primary = cluster.primary()
-    heir, other = cluster.others(primary)
-    assert isinstance(cluster.result(primary, command(heir)), InvalidRequest)
-    assert cluster.result(heir, command(heir)) == NotLeader(primary, 1)
+    successor, other = cluster.others(primary)
+    assert isinstance(cluster.result(primary, command(successor)), InvalidRequest)
+    assert cluster.result(successor, command(successor)) == NotLeader(primary, 1)
     cluster.kill(primary)
     cluster.run(1_000)
-    assert cluster.result(other, command(heir)) == NotLeader(heir, 1)
-    answer = cluster.result(heir, command(heir))
+    assert cluster.result(other, command(successor)) == NotLeader(successor, 1)
+    answer = cluster.result(successor, command(successor))
     assert isinstance(answer, control_pb2.CommandResponse)
-    assert cluster.successor(primary) == heir
+    assert cluster.successor(primary) == successor
     cluster.start(primary)
     cluster.run(1_000)
-    assert cluster.primaries() == [heir]
+    assert cluster.primaries() == [successor]
 
 
-def test_a_primary_that_was_replaced_in_its_sleep_does_not_say_that_it_serves() -> None:
+def test_a_primary_replaced_while_paused_does_not_claim_to_be_serving() -> None:
     cluster = Cluster(failover=FailoverMode.MANUAL)
     old = cluster.primary()
-    heir = cluster.others(old)[0]
-    asleep = cluster.cores.pop(old)
+    successor = cluster.others(old)[0]
+    paused = cluster.cores.pop(old)
     cluster.run(1_000)
-    cluster.result(heir, command(heir))
-    assert cluster.successor(old) == heir
-    cluster.cores[old] = asleep
+    cluster.result(successor, command(successor))
+    assert cluster.successor(old) == successor
+    cluster.cores[old] = paused
     answer = cluster.result(old, command(old))
     assert isinstance(answer, control_pb2.CommandResponse)
-    assert answer.words == f"{old} asks for the votes"
+    assert answer.words == f"{old} is requesting votes"
     cluster.run(1_000)
-    assert cluster.primaries() == [heir]
+    assert cluster.primaries() == [successor]
 
 
 @pytest.mark.parametrize("fencing", [True, False])
 def test_a_promoted_standby_serves_after_the_promotion_delay(fencing: bool) -> None:
     cluster = Cluster(promotion_delay_ns=20 * SECOND, fencing=fencing)
-    primary = cluster.primary(patience_ms=1_000)  # the first one replaces nobody
+    primary = cluster.primary(patience_ms=1_000)  # the first primary has no delay
     cluster.kill(primary)
     cluster.run(20_000)
     assert cluster.primaries() == []

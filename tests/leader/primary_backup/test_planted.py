@@ -1,4 +1,4 @@
-"""Classic mistakes planted in primary-backup: its invariants name each."""
+"""The invariants of primary-backup detect each planted bug."""
 
 from itertools import product
 
@@ -9,7 +9,7 @@ from replication.protocol import Family
 
 
 @pytest.mark.parametrize(
-    ("name", "said", "first_seed"),
+    ("name", "check", "first_seed"),
     [
         ("leads_unelected", "An epoch has one primary", 1),
         ("promotes_anybody", "No acknowledged write is lost", 5),
@@ -18,7 +18,7 @@ from replication.protocol import Family
         ("alters_records", "Logs that agree somewhere agree before", 1),
     ],
 )
-def test_a_mistake_breaks_its_invariant(name: str, said: str, first_seed: int) -> None:
+def test_a_planted_bug_violates_its_invariant(name: str, check: str, first_seed: int) -> None:
     raw = {
         "title": "Planted",
         "question": "Is it found?",
@@ -38,7 +38,7 @@ def test_a_mistake_breaks_its_invariant(name: str, said: str, first_seed: int) -
     }
     seeds = range(first_seed, first_seed + 100)
     results = swarm(raw, name, product(seeds, [Family.LEADER]))
-    failed = next(each for each in results if each.failure)
+    failed = next(outcome for outcome in results if outcome.failure)
     assert failed.failure is not None
     assert failed.failure.in_flight
-    assert failed.failure.check == said, failed.failure
+    assert failed.failure.check == check, failed.failure

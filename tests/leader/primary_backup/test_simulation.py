@@ -1,4 +1,4 @@
-"""Primary-backup under everything at once, many seeds, each another world; and its wounds shown."""
+"""Primary-backup under random faults, and the scenarios that show its weaknesses."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -25,7 +25,7 @@ FAULT_KINDS = [
 ]
 
 
-def swarm(**settings: Any) -> Mapping[str, Any]:
+def fuzz_scenario(**settings: Any) -> Mapping[str, Any]:
     return {
         "title": "A swarm of primaries",
         "question": "Does anything break?",
@@ -57,34 +57,36 @@ SETTINGS: list[dict[str, Any]] = [
 
 
 @pytest.mark.parametrize("settings", SETTINGS, ids=str)
-def test_it_keeps_its_promise_and_serves_after_healing(settings: dict[str, Any]) -> None:
+def test_primary_backup_meets_its_guarantees_and_serves_after_healing(
+    settings: dict[str, Any],
+) -> None:
     """Epochs, logs and, where nothing may be lost, every acknowledged write and every read."""
     acknowledged = 0
     for seed in range(1, 4):
-        result = run_seed(swarm(**settings), "backups", seed, Family.LEADER)
+        result = run_seed(fuzz_scenario(**settings), "backups", seed, Family.LEADER)
         assert result.failure is None, f"seed {seed}: {result.failure}"
         acknowledged += result.acknowledged
-    assert acknowledged > 250, "a world in which nothing happens judges nothing"
+    assert acknowledged > 250, "too few acknowledged operations for a meaningful check"
 
 
 def test_operators_promote_standbys_while_everything_fails() -> None:
     """At seed 6 the primary is replaced by hand three times."""
-    raw = dict(swarm(failover="manual"))
+    raw = dict(fuzz_scenario(failover="manual"))
     raw["swarm"] = {
         "fault_kinds": ["kill", "transfer", "partition", "pause", "transfer", "kill"],
         "faults": [4, 9],
         "duration": ["3s", "6s"],
         "fault_length": ["400ms", "2500ms"],
     }
-    found = simulate_seed(raw, "backups", 6, Family.LEADER)
-    assert judge(found) is None
-    told = [words for fault in found.history.faults for words in fault.evidence]
-    assert sum("asks for the votes" in words for words in told) == 3
+    result = simulate_seed(raw, "backups", 6, Family.LEADER)
+    assert judge(result) is None
+    evidence = [text for fault in result.history.faults for text in fault.evidence]
+    assert sum("is requesting votes" in text for text in evidence) == 3
 
 
 def test_it_serves_again_after_disks_were_lost() -> None:
-    """At seed 23 an acknowledged write is gone with a disk: told, and no reason to stop."""
-    raw = dict(swarm(log_records_max=20))
+    """At seed 23 an acknowledged write is lost with a disk; that is reported, and not fatal."""
+    raw = dict(fuzz_scenario(log_records_max=20))
     raw["swarm"] = {"fault_kinds": ["kill", "wipe", "partition", "loss", "delay"]}
     for seed in (22, 23):
         assert run_seed(raw, "backups", seed, Family.LEADER).failure is None
@@ -100,70 +102,72 @@ def test_it_serves_again_after_disks_were_lost() -> None:
         (78, {"mode": "async", "fencing": False, "log_records_max": 20}),
     ],
 )
-def test_seeds_that_failed_once(seed: int, settings: dict[str, Any]) -> None:
-    assert run_seed(swarm(**settings), "backups", seed, Family.LEADER).failure is None
+def test_regression_seeds_pass(seed: int, settings: dict[str, Any]) -> None:
+    assert run_seed(fuzz_scenario(**settings), "backups", seed, Family.LEADER).failure is None
 
 
 FEWER_KEYS = ["workload.keys.count=300"]  # to read back
 
 
-def side(scenario: str) -> SideFindings:
-    found = analyse(simulate(load_scenario(scenario, FEWER_KEYS).plan, Family.LEADER).history)
-    assert found.findings["convergence"].verdict is Verdict.VALID
-    return found
+def analyse_scenario(scenario: str) -> SideFindings:
+    result = analyse(simulate(load_scenario(scenario, FEWER_KEYS).plan, Family.LEADER).history)
+    assert result.findings["convergence"].verdict is Verdict.VALID
+    return result
 
 
-def lost(found: SideFindings) -> int:
-    return found.findings["durability"].counts["lost"]
+def lost(result: SideFindings) -> int:
+    return result.findings["durability"].counts["lost"]
 
 
 def test_async_loses_acknowledged_writes_and_the_old_primary_names_them() -> None:
     """In 20 seeds async lost 7 to 16 of them each time, the other modes none."""
     scenario = load_scenario("async-loses-writes:async", FEWER_KEYS)
     history = simulate(scenario.plan, Family.LEADER).history
-    found = analyse(history)
-    assert lost(found) > 0
-    assert not found.findings["durability"].promised
+    result = analyse(history)
+    assert lost(result) > 0
+    assert not result.findings["durability"].promised
     named = {
-        each["write_id"]
+        item["write_id"]
         for event in history.events
         if event.name == "log_truncated"
-        for each in event.fields["acknowledged"]
+        for item in event.fields["acknowledged"]
     }
-    for witness in found.findings["durability"].witnesses:
+    for witness in result.findings["durability"].witnesses:
         assert "having acknowledged it" in witness.words
-    acknowledged = {each.write_id for each in history.operations if each.outcome == "ok"}
-    assert len(named & acknowledged) >= lost(found)
+    acknowledged = {
+        operation.write_id for operation in history.operations if operation.outcome == "ok"
+    }
+    assert len(named & acknowledged) >= lost(result)
 
 
 @pytest.mark.parametrize("mode", ["semi-sync", "sync"])
 def test_synchronous_modes_lose_nothing_in_the_same_schedule(mode: str) -> None:
-    found = side(f"async-loses-writes:{mode}")
-    assert lost(found) == 0
-    assert found.findings["durability"].promised
-    assert found.verdict is Verdict.VALID
+    result = analyse_scenario(f"async-loses-writes:{mode}")
+    assert lost(result) == 0
+    assert result.findings["durability"].promised
+    assert result.verdict is Verdict.VALID
 
 
 def test_without_fencing_two_primaries_acknowledge_at_once_and_every_loss_is_named() -> None:
-    found = side("split-brain:fencing-off")
-    (split,) = found.split_brains
+    result = analyse_scenario("split-brain:fencing-off")
+    (split,) = result.split_brains
     assert split.old_writes > 10
     assert split.new_writes > 10
     assert 0 < split.lost_count == len(split.lost)
-    assert lost(found) > 0
+    assert lost(result) > 0
 
 
 @pytest.mark.parametrize("variant", ["fencing-on", "raft"])
 def test_with_fencing_one_leader_acknowledges_and_nothing_is_lost(variant: str) -> None:
-    found = side(f"split-brain:{variant}")
-    assert not found.split_brains
-    assert lost(found) == 0
+    result = analyse_scenario(f"split-brain:{variant}")
+    assert not result.split_brains
+    assert lost(result) == 0
 
 
-def oceans(preferred: str, **workload: Any) -> Plan:
+def intercontinental_plan(preferred: str, **workload: Any) -> Plan:
     """Return a plan with three nodes, 90, 250 and 340 ms apart."""
     far = {"heartbeat": "340ms", "lease": "1400ms", "detection_timeout": "2100ms"}
-    raw = dict(swarm(priority=preferred, **far))
+    raw = dict(fuzz_scenario(priority=preferred, **far))
     raw["workload"] = {**raw["workload"], **workload}
     raw["cluster"] = {"leader": "primary_backup", "nodes": 3, "regions": ["west", "mid", "east"]}
     raw["cluster"]["round_trips"] = {
@@ -177,14 +181,16 @@ def oceans(preferred: str, **workload: Any) -> Plan:
 @pytest.mark.parametrize("preferred", ["n1", "n3"])
 def test_the_preferred_node_is_the_first_primary_however_far_away(preferred: str) -> None:
     for seed in range(1, 6):
-        plan = replace(oceans(preferred), seed=seed)
+        plan = replace(intercontinental_plan(preferred), seed=seed)
         history = simulate(plan, Family.LEADER, load_only=True).history
-        led = {each.node for each in View(history).once(role_periods) if each.role == "leader"}
-        assert led == {preferred}, f"seed {seed}"
+        leaders = {
+            period.node for period in View(history).once(role_periods) if period.role == "leader"
+        }
+        assert leaders == {preferred}, f"seed {seed}"
 
 
 def test_a_write_waits_for_one_round_trip_and_not_for_the_write_before() -> None:
-    plan = oceans("n1", clients=40, placement=["n1"], mix={"put": 1.0})
+    plan = intercontinental_plan("n1", clients=40, placement=["n1"], mix={"put": 1.0})
     writes = analyse(simulate(plan, Family.LEADER, load_only=True).history).writes
     assert writes.count > 50
     assert (writes.p50_ms or 0) < 100

@@ -16,7 +16,7 @@ from replication.errors import CorruptStore
 from replication.protocol import Erase, Put
 
 sizes = st.integers(1, 9)
-# A busy machine is no finding.
+# A slow machine must not fail these tests.
 relaxed = settings(deadline=None)
 
 
@@ -42,7 +42,7 @@ def test_reached_by_majority_is_the_highest_level_that_some_majority_has(levels:
     assert reached_by_majority(by_voter, voters) == brute
 
 
-def test_a_silent_voter_has_reached_nothing_and_a_stranger_does_not_count() -> None:
+def test_a_silent_voter_counts_as_zero_and_a_non_voter_is_ignored() -> None:
     assert reached_by_majority({"n0": 7, "stranger": 9}, ["n0", "n1", "n2"]) == 0
     assert reached_by_majority({"n0": 7, "n1": 5}, ["n0", "n1", "n2"]) == 5
 
@@ -89,11 +89,11 @@ def test_last_not_above_is_what_a_walk_back_finds(terms: list[int], index: int, 
 def test_backtracking_finds_the_last_match_in_at_most_one_round_trip_per_term(
     common: list[int], ours: list[int], theirs: list[int]
 ) -> None:
-    """Raft §5.3: the leader finds where the logs part; ours stops at each term at most once."""
+    """Raft §5.3: the leader finds where the logs diverge; ours stops at each term at most once."""
     top = common[-1] if common else 0
     leader = log_of([*common, *(top + term for term in ours)])
     follower = log_of([*common, *(top + term + 7 for term in theirs)])
-    parted = min(leader.last_index, follower.last_index, len(common))
+    diverged_at = min(leader.last_index, follower.last_index, len(common))
     prev_index = leader.last_index
     trips = 0
     while not follower.matches(prev_index, leader.term_at(prev_index)):
@@ -102,13 +102,13 @@ def test_backtracking_finds_the_last_match_in_at_most_one_round_trip_per_term(
         next_prev = leader.last_not_above(hint, follower.term_at(hint))
         assert next_prev < prev_index
         prev_index = next_prev
-    assert prev_index >= parted
+    assert prev_index >= diverged_at
     assert trips <= 1 + min(len(set(ours)), len(set(theirs)))
 
 
 @relaxed
 @given(rising, rising, st.integers(1, 13))
-def test_writes_lead_the_disk_to_the_log_in_memory(
+def test_pending_writes_make_the_disk_equal_the_log_in_memory(
     before: list[int], after: list[int], cut: int
 ) -> None:
     log = log_of(before)
@@ -199,7 +199,7 @@ def test_a_lost_append_leads_back_to_the_match_and_a_stale_refusal_does_not() ->
 
 @relaxed
 @given(st.lists(st.tuples(st.integers(0, 50), st.booleans()), max_size=30), st.integers(0, 60))
-def test_who_waits_is_due_at_the_deadline_and_at_most_a_grain_later(
+def test_a_request_expires_at_its_deadline_or_at_most_one_granule_later(
     requests: list[tuple[int, bool]], grains: int
 ) -> None:
     waiting: set[int] = set()

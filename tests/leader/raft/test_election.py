@@ -12,7 +12,7 @@ SETTINGS = RaftSettings()
 FOLLOWER, LEADER = event_pb2.ROLE_FOLLOWER, event_pb2.ROLE_LEADER
 
 
-def is_pre_vote(term: int) -> raft_pb2.RaftMessage:
+def pre_vote_request(term: int) -> raft_pb2.RaftMessage:
     """A pre-vote request from a node at ``term`` with a log as long as any."""
     request = raft_pb2.RequestVote(
         campaign_term=term + 1, pre_vote=True, last_log_index=99, last_log_term=99
@@ -20,19 +20,19 @@ def is_pre_vote(term: int) -> raft_pb2.RaftMessage:
     return raft_pb2.RaftMessage(term=term, request_vote=request)
 
 
-def real_vote(term: int) -> raft_pb2.RaftMessage:
+def vote_request(term: int) -> raft_pb2.RaftMessage:
     request = raft_pb2.RequestVote(campaign_term=term, last_log_index=99, last_log_term=99)
     return raft_pb2.RaftMessage(term=term, request_vote=request)
 
 
-def test_a_node_that_was_cut_off_does_not_disturb_a_stable_leader() -> None:
-    """Dissertation §9.6: pre-vote burns no term, however long the node was away."""
+def test_an_isolated_node_does_not_disrupt_a_stable_leader() -> None:
+    """Dissertation §9.6: pre-vote raises no term, however long the node was away."""
     cluster = Cluster(5)
     cluster.elect("n1")
     for _ in range(40):
         cluster.heartbeat("n1", drop=to("n5"))
         cluster.wake("n5")
-        cluster.settle(drop=lambda each: "n5" in (each.sender, each.to))
+        cluster.settle(drop=lambda envelope: "n5" in (envelope.sender, envelope.to))
     assert cluster.role("n5") == event_pb2.ROLE_PRE_CANDIDATE
     assert cluster.cores["n5"].status().counters["pre_votes"] >= 3
     cluster.wake("n5")
@@ -52,20 +52,20 @@ def test_without_pre_vote_and_check_quorum_the_same_node_deposes_the_leader() ->
     assert cluster.term("n1") == 2
 
 
-def test_a_pre_vote_changes_nothing_at_who_gives_it() -> None:
+def test_a_pre_vote_changes_no_state_on_the_voter() -> None:
     cluster = Cluster(3)
     cluster.pass_time(SETTINGS.election_timeout_max_ns)
     for candidate in ("n2", "n3"):
-        cluster.receive("n1", candidate, is_pre_vote(term=0))
-    granted = [each.message.request_vote_result.granted for each in cluster.in_flight]
+        cluster.receive("n1", candidate, pre_vote_request(term=0))
+    granted = [envelope.message.request_vote_result.granted for envelope in cluster.in_flight]
     assert granted == [True, True], "a pre-vote is no promise, both may have it"
     assert cluster.term("n1") == 0
     assert cluster.disks["n1"].get("meta", b"hard_state") is None
 
 
 @pytest.mark.parametrize("node", ["n1", "n2"])
-@pytest.mark.parametrize("message", [is_pre_vote(7), real_vote(7)])
-def test_who_leads_or_hears_a_leader_ignores_vote_requests(
+@pytest.mark.parametrize("message", [pre_vote_request(7), vote_request(7)])
+def test_a_leader_or_a_follower_with_a_live_leader_ignores_vote_requests(
     node: str, message: raft_pb2.RaftMessage
 ) -> None:
     """Dissertation §4.2.3: not even the term of the request is taken over."""
@@ -74,7 +74,7 @@ def test_who_leads_or_hears_a_leader_ignores_vote_requests(
     cluster.pass_time(SETTINGS.election_timeout_min_ns - 1)
     cluster.receive(node, "n3", message, flush=False)
     assert cluster.term(node) == 1
-    granted = [each.message.request_vote_result.granted for each in cluster.in_flight]
+    granted = [envelope.message.request_vote_result.granted for envelope in cluster.in_flight]
     assert True not in granted
 
 
@@ -82,7 +82,7 @@ def test_after_an_election_timeout_of_silence_a_follower_votes() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.pass_time(SETTINGS.election_timeout_min_ns)
-    cluster.receive("n2", "n3", real_vote(7))
+    cluster.receive("n2", "n3", vote_request(7))
     assert cluster.term("n2") == 7
     assert cluster.in_flight[-1].message.request_vote_result.granted
 
@@ -102,7 +102,7 @@ def test_a_leader_without_a_majority_steps_down_after_one_election_timeout() -> 
         cluster.settle(drop=alone)
     assert cluster.now_ns - elected_ns == SETTINGS.election_timeout_min_ns
     assert cluster.cores["n1"].status().leader == ""
-    assert cluster.term("n1") == 1, "stepping down burns no term"
+    assert cluster.term("n1") == 1, "stepping down raises no term"
 
 
 def test_a_leader_with_a_bare_majority_stays() -> None:
@@ -114,7 +114,7 @@ def test_a_leader_with_a_bare_majority_stays() -> None:
 
 
 def test_a_leader_that_can_send_but_not_hear_steps_down() -> None:
-    """Its heartbeats keep the others quiet, so only check-quorum ends such a reign (§6.2)."""
+    """Its heartbeats keep the others quiet, so only check-quorum ends its leadership (§6.2)."""
     cluster = Cluster(3)
     cluster.elect("n1")
     for _ in range(10):
@@ -133,8 +133,8 @@ def test_without_check_quorum_such_a_leader_stays() -> None:
     assert cluster.role("n1") == LEADER
 
 
-def test_a_paused_leader_refuses_what_it_is_asked_when_it_wakes() -> None:
-    """It learns from its clock that it may be superseded, before it hears from anybody."""
+def test_a_paused_leader_rejects_requests_when_it_resumes() -> None:
+    """It learns from its clock that it may be superseded, before any message arrives."""
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.pass_time(2 * SECOND)
@@ -145,13 +145,13 @@ def test_a_paused_leader_refuses_what_it_is_asked_when_it_wakes() -> None:
 
 
 def test_a_follower_at_a_higher_term_deposes_a_leader_that_cannot_lead_it() -> None:
-    """It refuses the leader's appends with its term, and all elect anew above it (Raft §5.1)."""
+    """It refuses the leader's appends with its term, and a new election follows (Raft §5.1)."""
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.pass_time(SETTINGS.election_timeout_min_ns - 2 * SETTINGS.heartbeat_ns)
     cluster.heartbeat("n1", drop=to("n3"))
     cluster.pass_time(SETTINGS.heartbeat_ns)
-    cluster.receive("n3", "n2", real_vote(5))
+    cluster.receive("n3", "n2", vote_request(5))
     cluster.in_flight.clear()
     cluster.heartbeat("n1")
     assert (cluster.role("n1"), cluster.term("n1")) == (FOLLOWER, 5)
@@ -173,13 +173,13 @@ def test_lost_vote_requests_are_repeated_within_the_election() -> None:
     assert cluster.term("n1") == term_before + 1
 
 
-def test_only_those_that_have_not_answered_are_asked_again() -> None:
+def test_only_voters_that_have_not_answered_are_asked_again() -> None:
     cluster = Cluster(5, RaftSettings(pre_vote=False))
     cluster.campaign("n1")
     cluster.settle(drop=between("n1", "n2"))
     cluster.pass_time(SETTINGS.heartbeat_ns)
     cluster.wake("n1")
-    assert [each.to for each in cluster.in_flight] == ["n3", "n4", "n5"]
+    assert [envelope.to for envelope in cluster.in_flight] == ["n3", "n4", "n5"]
 
 
 def test_a_pre_candidate_that_would_lose_waits_as_a_follower() -> None:
@@ -225,52 +225,49 @@ def test_a_new_cluster_elects_within_the_shortest_election_timeout() -> None:
     assert wake_ns - cluster.now_ns >= SETTINGS.election_timeout_min_ns, "it knows a term now"
 
 
-def test_every_change_of_role_term_or_leader_is_told_once() -> None:
+def test_every_change_of_role_term_or_leader_is_reported_once() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.heartbeat("n1")
-    told = [
-        (each.role_changed.role, each.role_changed.term, each.role_changed.leader)
-        for each in cluster.events_of("role_changed", "n1")
+    reported = [
+        (event.role_changed.role, event.role_changed.term, event.role_changed.leader)
+        for event in cluster.events_of("role_changed", "n1")
     ]
-    assert told == [
+    assert reported == [
         (event_pb2.ROLE_FOLLOWER, 0, ""),
         (event_pb2.ROLE_PRE_CANDIDATE, 0, ""),
         (event_pb2.ROLE_CANDIDATE, 1, ""),
         (event_pb2.ROLE_LEADER, 1, "n1"),
     ]
     follower = [
-        (each.role_changed.term, each.role_changed.leader)
-        for each in cluster.events_of("role_changed", "n2")
+        (event.role_changed.term, event.role_changed.leader)
+        for event in cluster.events_of("role_changed", "n2")
     ]
     assert follower == [(0, ""), (1, ""), (1, "n1")]
 
 
-def test_an_election_tells_how_long_the_leader_was_silent() -> None:
+def test_an_election_reports_how_long_the_leader_was_silent() -> None:
     cluster = Cluster(3)
     cluster.elect("n1")
     cluster.heartbeat("n1")
     cluster.pass_time(450 * MS)
     cluster.cores["n2"]._election_due_ns = cluster.now_ns
     cluster.wake("n2")
-    cluster.settle(drop=lambda each: each.sender == "n1")
-    started = [each.election_started for each in cluster.events_of("election_started", "n2")]
-    assert [(each.term, each.pre_vote, each.silence_ns) for each in started] == [
+    cluster.settle(drop=lambda envelope: envelope.sender == "n1")
+    started = [event.election_started for event in cluster.events_of("election_started", "n2")]
+    assert [(election.term, election.pre_vote, election.silence_ns) for election in started] == [
         (2, True, 450 * MS),
         (2, False, 450 * MS),
     ]
     cast = [
-        (each.vote_cast.candidate, each.vote_cast.granted, each.vote_cast.pre_vote)
-        for each in cluster.events_of("vote_cast", "n3")
+        (event.vote_cast.candidate, event.vote_cast.granted, event.vote_cast.pre_vote)
+        for event in cluster.events_of("vote_cast", "n3")
     ]
     assert cast[-2:] == [("n2", True, True), ("n2", True, False)]
 
 
-def test_the_vote_of_a_stranger_does_not_count() -> None:
-    """Who asks may be a member that this node has not heard of yet (§4.2.2); a vote is no question.
-
-    What a stranger sends as an answer changes nothing.
-    """
+def test_the_vote_of_a_non_member_does_not_count() -> None:
+    """Requests from unknown nodes are accepted (§4.2.2), but their responses change nothing."""
     cluster = Cluster(3, RaftSettings(pre_vote=False))
     cluster.campaign("n1")
     cluster.in_flight.clear()

@@ -1,4 +1,4 @@
-"""Changes of membership (dissertation §4): learners first, joint consensus, and who leaves."""
+"""Changes of membership (dissertation §4): learners first, joint consensus, and removals."""
 
 import pytest
 
@@ -23,15 +23,17 @@ def replace(node: str, by: str) -> control_pb2.CommandRequest:
     return control_pb2.CommandRequest(replace_member=control_pb2.ReplaceMember(node=node, by=by))
 
 
-def led(size: int = 3, spares: int = 1, settings: RaftSettings = SETTINGS) -> Cluster:
+def cluster_with_leader(
+    size: int = 3, spares: int = 1, settings: RaftSettings = SETTINGS
+) -> Cluster:
     cluster = Cluster(size, settings, spares=spares)
     cluster.elect("n1")
     cluster.heartbeat("n1")
     return cluster
 
 
-def done(cluster: Cluster, request: control_pb2.CommandRequest, node: str = "n1") -> str:
-    """Carry a command out and return what its answer says."""
+def run_command(cluster: Cluster, request: control_pb2.CommandRequest, node: str = "n1") -> str:
+    """Run a command and return the text of its response."""
     number = cluster.submit(node, request)
     for _ in range(20):
         if number in cluster.replies:
@@ -65,7 +67,7 @@ def test_a_joiner_waits_until_it_is_added_and_then_votes() -> None:
     cluster.elect("n1")
     cluster.heartbeat("n1")
     cluster.answer("n1", put("k", b"v"))
-    assert done(cluster, add("n4")) == "n4 is a voter"
+    assert run_command(cluster, add("n4")) == "n4 is a voter"
     assert configuration(cluster, "n1") == Configuration(("n1", "n2", "n3", "n4"))
     cluster.heartbeat("n1")
     assert cluster.get_all("n4") == cluster.get_all("n1")
@@ -73,23 +75,23 @@ def test_a_joiner_waits_until_it_is_added_and_then_votes() -> None:
     cluster.elect("n4", drop=to("n1"))
 
 
-def test_a_node_listens_before_it_votes_and_joins_by_joint_consensus() -> None:
-    cluster = led()
-    done(cluster, add("n4"))
+def test_a_node_is_a_learner_before_it_joins_by_joint_consensus() -> None:
+    cluster = cluster_with_leader()
+    run_command(cluster, add("n4"))
     steps = [
-        (list(each.voters), list(each.outgoing), list(each.learners))
-        for each in (
+        (list(event.voters), list(event.outgoing), list(event.learners))
+        for event in (
             e.configuration_changed for e in cluster.events_of("configuration_changed", "n1")
         )
-        if not each.committed
+        if not event.committed
     ]
     old, new = ["n1", "n2", "n3"], ["n1", "n2", "n3", "n4"]
     assert steps == [(old, [], ["n4"]), (new, old, []), (new, [], [])]
 
 
 def test_a_learner_is_a_replica_without_a_vote() -> None:
-    cluster = led(settings=RaftSettings(follower_reads=True))
-    assert done(cluster, add("n4", learner=True)) == "n4 is a learner"
+    cluster = cluster_with_leader(settings=RaftSettings(follower_reads=True))
+    assert run_command(cluster, add("n4", learner=True)) == "n4 is a learner"
     cluster.answer("n1", put("k", b"v"))
     cluster.heartbeat("n1")
     cluster.heartbeat("n1")
@@ -100,12 +102,12 @@ def test_a_learner_is_a_replica_without_a_vote() -> None:
     number = cluster.submit("n1", put("k", b"w", sequence=2))
     cluster.settle(drop=to("n2", "n3"))
     assert number not in cluster.replies, "n1 and a learner are no majority"
-    owners = [each.owners for each in cluster.cores["n4"].contents()]
-    assert [list(each) for each in owners] == [["n1", "n2", "n3", "n4"]]
+    owners = [item.owners for item in cluster.cores["n4"].contents()]
+    assert [list(nodes) for nodes in owners] == [["n1", "n2", "n3", "n4"]]
 
 
 def test_a_learner_does_not_become_a_voter_before_it_has_caught_up() -> None:
-    cluster = led()
+    cluster = cluster_with_leader()
     number = cluster.submit("n1", add("n4"))
     for _ in range(5):
         cluster.heartbeat("n1", drop=to("n4"))
@@ -132,13 +134,17 @@ def test_catching_up_goes_in_rounds_and_ends_when_one_is_short_enough() -> None:
 
 def test_a_configuration_is_in_force_once_it_is_in_the_log() -> None:
     """§4.1: also on a follower, and gone again when the entry is overwritten."""
-    cluster = led(5)
+    cluster = cluster_with_leader(5)
     cluster.submit("n1", remove("n5"))
     cluster.settle(drop=between("n1", "n2"))
     assert configuration(cluster, "n2").is_joint
     assert not configuration(cluster, "n3").is_joint
-    cluster.elect("n3", drop=lambda each: "n1" in (each.to, each.sender) or each.to == "n2")
-    cluster.answer("n3", put("k", b"v"), drop=lambda each: "n1" in (each.to, each.sender))
+    cluster.elect(
+        "n3", drop=lambda envelope: "n1" in (envelope.to, envelope.sender) or envelope.to == "n2"
+    )
+    cluster.answer(
+        "n3", put("k", b"v"), drop=lambda envelope: "n1" in (envelope.to, envelope.sender)
+    )
     for _ in range(3):
         cluster.heartbeat("n3")
     for node in cluster.members:
@@ -147,10 +153,12 @@ def test_a_configuration_is_in_force_once_it_is_in_the_log() -> None:
 
 
 def test_a_joint_configuration_needs_both_majorities_to_elect_and_to_commit() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     number = cluster.submit("n1", replace("n3", "n4"))
     for _ in range(2):
-        cluster.heartbeat("n1", drop=lambda each: bool(cluster.joint("n1")) and each.to != "n4")
+        cluster.heartbeat(
+            "n1", drop=lambda envelope: bool(cluster.joint("n1")) and envelope.to != "n4"
+        )
     assert configuration(cluster, "n1").is_joint
     cluster.heartbeat("n1", drop=to("n2", "n3"))
     assert number not in cluster.replies, "n1 and n4 are no majority of n1, n2, n3"
@@ -161,7 +169,7 @@ def test_a_joint_configuration_needs_both_majorities_to_elect_and_to_commit() ->
 
 
 def test_a_new_leader_completes_the_change_that_it_finds() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.submit("n1", replace("n3", "n4"))
     for _ in range(10):
         if configuration(cluster, "n2").is_joint:
@@ -172,17 +180,17 @@ def test_a_new_leader_completes_the_change_that_it_finds() -> None:
             cluster.deliver()
     cluster.in_flight.clear()
     assert configuration(cluster, "n2").is_joint
-    cluster.elect("n2", drop=lambda each: "n1" in (each.to, each.sender))
+    cluster.elect("n2", drop=lambda envelope: "n1" in (envelope.to, envelope.sender))
     for _ in range(4):
-        cluster.heartbeat("n2", drop=lambda each: "n1" in (each.to, each.sender))
+        cluster.heartbeat("n2", drop=lambda envelope: "n1" in (envelope.to, envelope.sender))
     assert configuration(cluster, "n2") == Configuration(("n1", "n2", "n4"))
     assert configuration(cluster, "n4") == Configuration(("n1", "n2", "n4"))
 
 
 def test_a_removed_leader_leads_until_that_is_committed_and_then_hands_over() -> None:
     """§4.2.2: it counts majorities without itself."""
-    cluster = led(3)
-    assert done(cluster, remove("n1")) == "n1 is no longer a member"
+    cluster = cluster_with_leader(3)
+    assert run_command(cluster, remove("n1")) == "n1 is no longer a member"
     for _ in range(3):
         cluster.settle()
     leaders = [node for node in ("n2", "n3") if cluster.role(node) == event_pb2.ROLE_LEADER]
@@ -191,13 +199,13 @@ def test_a_removed_leader_leads_until_that_is_committed_and_then_hands_over() ->
     assert isinstance(cluster.answer(leaders[0], put("k", b"v")), storage_pb2.PutResponse)
     cluster.pass_time(3 * SETTINGS.election_timeout_max_ns)
     cluster.wake("n1")
-    assert cluster.role("n1") == event_pb2.ROLE_LEARNER, "who knows that it left stands no more"
+    assert cluster.role("n1") == event_pb2.ROLE_LEARNER, "a removed node does not campaign"
     assert [cluster.cores[node].status().serving for node in ("n1", "n2", "n3")] == [0, 1, 1]
 
 
 def test_a_removed_node_that_does_not_know_it_cannot_disturb() -> None:
-    """§4.2.3: who hears the leader gives no vote to others, nor takes over their term."""
-    cluster = led(4, settings=RaftSettings(pre_vote=False))
+    """§4.2.3: a node with a live leader grants no vote and ignores the candidate's term."""
+    cluster = cluster_with_leader(4, settings=RaftSettings(pre_vote=False))
     number = cluster.submit("n1", remove("n4"))
     for _ in range(3):
         cluster.heartbeat("n1", drop=to("n4"))
@@ -215,7 +223,7 @@ def test_one_change_at_a_time_and_not_before_the_leader_has_committed_in_its_ter
     """The published flaw of changes in a new term: what is committed is not known yet."""
     cluster = Cluster(3, spares=2)
     cluster.campaign("n1")
-    cluster.settle(drop=lambda each: bool(each.message.append_entries.entries))
+    cluster.settle(drop=lambda envelope: bool(envelope.message.append_entries.entries))
     assert cluster.role("n1") == event_pb2.ROLE_LEADER
     number = cluster.submit("n1", add("n4"))
     assert isinstance(cluster.replies[number], Overloaded)
@@ -227,50 +235,50 @@ def test_one_change_at_a_time_and_not_before_the_leader_has_committed_in_its_ter
 
 
 @pytest.mark.parametrize(
-    ("request_", "words"),
+    ("request_", "expected_text"),
     [
         (remove("n9"), "'n9' is no member; members are n1, n2, n3"),
-        (replace("n1", "n2"), "n1 and n2 cannot change places"),
-        (replace("n3", ""), "replace_member needs the node that comes"),
+        (replace("n1", "n2"), "n2 cannot replace n1"),
+        (replace("n3", ""), "replace_member needs a replacement node"),
         (add(""), "add_member needs a node"),
-        (add("n2", learner=True), "n2 is a voter; remove it first"),
+        (add("n2", learner=True), "n2 is a voter; remove it before adding it as a learner"),
     ],
 )
-def test_what_makes_no_sense_is_refused_with_the_reason(
-    request_: control_pb2.CommandRequest, words: str
+def test_an_invalid_change_is_rejected_with_the_reason(
+    request_: control_pb2.CommandRequest, expected_text: str
 ) -> None:
-    answer = led().answer("n1", request_)
+    answer = cluster_with_leader().answer("n1", request_)
     assert isinstance(answer, InvalidRequest)
-    assert words in answer.message
+    assert expected_text in answer.message
 
 
 def test_the_last_voter_stays() -> None:
-    cluster = led(1)
+    cluster = cluster_with_leader(1)
     answer = cluster.answer("n1", remove("n1"))
     assert isinstance(answer, InvalidRequest)
 
 
-def test_a_change_that_takes_too_long_is_told_and_may_be_asked_for_again() -> None:
-    cluster = led()
+def test_a_change_that_times_out_is_indefinite_and_can_be_retried() -> None:
+    cluster = cluster_with_leader()
     number = cluster.submit("n1", add("n4"), timeout_ns=200 * MS)
     for _ in range(6):
         cluster.heartbeat("n1", drop=to("n4"))
     assert isinstance(cluster.replies[number], Indefinite)
-    assert done(cluster, add("n4")) == "n4 is a voter"
+    assert run_command(cluster, add("n4")) == "n4 is a voter"
 
 
-def test_a_replacement_that_is_asked_for_again_is_done_already() -> None:
+def test_a_repeated_replacement_succeeds_without_a_change() -> None:
     """The first answer may have been lost."""
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     for _ in range(2):
-        assert done(cluster, replace("n3", "n4")) == "n4 is in the place of n3"
+        assert run_command(cluster, replace("n3", "n4")) == "n4 has replaced n3"
     assert configuration(cluster, "n2") == Configuration(("n1", "n2", "n4"))
 
 
 def test_the_configuration_survives_a_snapshot_and_a_restart() -> None:
     settings = RaftSettings(snapshot_entries=5, snapshot_trailing_entries=0)
-    cluster = led(3, settings=settings)
-    done(cluster, replace("n3", "n4"))
+    cluster = cluster_with_leader(3, settings=settings)
+    run_command(cluster, replace("n3", "n4"))
     for number in range(1, 20):
         cluster.answer("n1", put(f"k{number}", b"v", sequence=number))
         cluster.heartbeat("n1")
@@ -282,12 +290,12 @@ def test_the_configuration_survives_a_snapshot_and_a_restart() -> None:
 
 def test_a_joiner_gets_the_configuration_with_the_snapshot() -> None:
     settings = RaftSettings(snapshot_entries=5, snapshot_trailing_entries=0)
-    cluster = led(3, spares=2, settings=settings)
-    done(cluster, replace("n3", "n4"))
+    cluster = cluster_with_leader(3, spares=2, settings=settings)
+    run_command(cluster, replace("n3", "n4"))
     for number in range(1, 20):
         cluster.answer("n1", put(f"k{number}", b"v", sequence=number))
         cluster.heartbeat("n1")
-    done(cluster, add("n5", learner=True))
+    run_command(cluster, add("n5", learner=True))
     for _ in range(4):
         cluster.heartbeat("n1")
     assert cluster.events_of("snapshot_installed", "n5")
@@ -298,16 +306,16 @@ def test_a_joiner_gets_the_configuration_with_the_snapshot() -> None:
 
 
 def follower_reads(size: int = 3) -> Cluster:
-    return led(size, settings=RaftSettings(follower_reads=True))
+    return cluster_with_leader(size, settings=RaftSettings(follower_reads=True))
 
 
 def test_a_follower_asks_for_an_index_and_answers_when_it_has_applied_it() -> None:
     cluster = follower_reads()
     cluster.answer("n1", put("k", b"v"), drop=to("n3"))
     number = cluster.submit("n3", get("k"))
-    asked = [each.kind for each in cluster.in_flight]
-    assert asked == ["read_index"]
-    cluster.settle(drop=lambda each: each.to == "n3" and each.kind == "append_entries")
+    kinds = [envelope.kind for envelope in cluster.in_flight]
+    assert kinds == ["read_index"]
+    cluster.settle(drop=lambda envelope: envelope.to == "n3" and envelope.kind == "append_entries")
     assert number not in cluster.replies, "it knows the index and lacks the entry"
     cluster.heartbeat("n1")
     cluster.heartbeat("n1")
@@ -317,30 +325,32 @@ def test_a_follower_asks_for_an_index_and_answers_when_it_has_applied_it() -> No
     assert (answer.served.node, answer.served.log_index) == ("n3", 2)
 
 
-def test_a_leader_that_is_cut_off_gives_a_follower_no_index() -> None:
+def test_an_isolated_leader_gives_a_follower_no_read_index() -> None:
     cluster = follower_reads(5)
     number = cluster.submit("n2", get("k"))
     cluster.settle(drop=between("n1", "n2"))
     assert number not in cluster.replies
 
 
-def test_reads_that_wait_share_one_question_and_a_lost_one_is_repeated() -> None:
+def test_waiting_reads_share_one_read_index_request_and_a_lost_one_is_resent() -> None:
     cluster = follower_reads()
     numbers = [cluster.submit("n2", get("k"), flush=False) for _ in range(3)]
     cluster.wake("n2")
-    assert [each.kind for each in cluster.in_flight] == ["read_index"]
+    assert [envelope.kind for envelope in cluster.in_flight] == ["read_index"]
     cluster.in_flight.clear()
     cluster.pass_time(SETTINGS.heartbeat_ns)
     cluster.wake("n2")
     cluster.settle()
-    assert all(isinstance(cluster.replies[each], storage_pb2.GetResponse) for each in numbers)
+    assert all(
+        isinstance(cluster.replies[request_id], storage_pb2.GetResponse) for request_id in numbers
+    )
 
 
-def test_an_answer_to_an_earlier_life_answers_nothing() -> None:
+def test_a_read_index_response_from_before_a_restart_is_ignored() -> None:
     cluster = follower_reads()
     cluster.submit("n2", get("k"))
-    while any(each.kind != "read_index_result" for each in cluster.in_flight):
-        cluster.deliver(which=lambda each: each.kind != "read_index_result")
+    while any(envelope.kind != "read_index_result" for envelope in cluster.in_flight):
+        cluster.deliver(which=lambda envelope: envelope.kind != "read_index_result")
     (late,) = cluster.in_flight
     cluster.in_flight.clear()
     cluster.start("n2")
@@ -350,7 +360,7 @@ def test_an_answer_to_an_earlier_life_answers_nothing() -> None:
     assert number not in cluster.replies
 
 
-def test_the_preferred_node_waits_least_before_it_stands() -> None:
+def test_the_preferred_node_has_the_shortest_election_timeout() -> None:
     cluster = Cluster(3, RaftSettings(priority="n3, n1"))
     cluster.elect("n1")
     waits = {}
@@ -363,7 +373,7 @@ def test_the_preferred_node_waits_least_before_it_stands() -> None:
     assert max(waits["n1"]) <= min(waits["n2"])
 
 
-def test_the_preferred_node_is_the_first_to_stand_in_a_new_cluster() -> None:
+def test_the_preferred_node_campaigns_first_in_a_new_cluster() -> None:
     cluster = Cluster(3, RaftSettings(priority="n3, n1"))
     due = {node: core._election_due_ns for node, core in cluster.cores.items()}
     assert due["n3"] < due["n1"] < due["n2"]

@@ -13,11 +13,11 @@ PLAIN = RaftSettings(pre_vote=False, check_quorum=False)
 
 
 def votes(cluster: Cluster) -> list[tuple[str, bool]]:
-    """Return who was answered and how."""
+    """Return the recipient and the result of each vote in flight."""
     return [
-        (each.to, each.message.request_vote_result.granted)
-        for each in cluster.in_flight
-        if each.kind == "request_vote_result"
+        (envelope.to, envelope.message.request_vote_result.granted)
+        for envelope in cluster.in_flight
+        if envelope.kind == "request_vote_result"
     ]
 
 
@@ -43,7 +43,7 @@ def test_a_request_of_an_older_term_is_refused_with_the_newer_term() -> None:
     cluster.in_flight.clear()
     cluster.receive("n1", "n3", append_entries(term=4, entries=(entry(4),)))
     cluster.receive("n1", "n3", request_vote(term=4, last=(9, 4)))
-    refused_append, refused_vote = (each.message for each in cluster.in_flight)
+    refused_append, refused_vote = (envelope.message for envelope in cluster.in_flight)
     assert (refused_append.term, refused_append.append_entries_result.success) == (5, False)
     assert (refused_vote.term, refused_vote.request_vote_result.granted) == (5, False)
     assert cluster.log("n1") == []
@@ -56,7 +56,7 @@ def test_nodes_start_as_followers_and_campaign_when_they_hear_nothing() -> None:
     cluster.campaign("n1")
     assert cluster.role("n1") == event_pb2.ROLE_CANDIDATE
     assert cluster.term("n1") == 1
-    assert [(each.to, each.kind) for each in cluster.in_flight] == [
+    assert [(envelope.to, envelope.kind) for envelope in cluster.in_flight] == [
         ("n2", "request_vote"),
         ("n3", "request_vote"),
     ]
@@ -139,15 +139,17 @@ def test_a_split_vote_is_resolved_by_a_new_term() -> None:
     cluster = Cluster(4, PLAIN)
     cluster.campaign("n1")
     cluster.wake("n2")
-    cluster.settle(drop=lambda each: (each.sender, each.to) in [("n1", "n4"), ("n2", "n3")])
+    cluster.settle(
+        drop=lambda envelope: (envelope.sender, envelope.to) in [("n1", "n4"), ("n2", "n3")]
+    )
     roles = {cluster.role("n1"), cluster.role("n2")}
-    assert roles == {event_pb2.ROLE_CANDIDATE}, "two votes each: nobody has three of four"
+    assert roles == {event_pb2.ROLE_CANDIDATE}, "two votes each: no majority of four"
     cluster.elect("n1")
     assert cluster.term("n1") == 2
 
 
 def test_election_timeouts_are_spread_over_the_whole_range() -> None:
-    """Raft §5.2: randomised timeouts make split votes rare. Each wait draws anew."""
+    """Raft §5.2: randomised timeouts make split votes rare. Each wait draws a new one."""
     cluster = Cluster(1, PLAIN)
     settings = cluster.settings
     core = cluster.cores["n1"]

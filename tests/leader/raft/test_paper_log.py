@@ -95,11 +95,11 @@ def test_the_leader_repairs_every_follower_of_figure_7(case: str) -> None:
         ),
         min(len(FIGURE_7_LEADER), len(FIGURE_7[case])),
     )
-    dropped = sum(each.log_truncated.entries for each in cluster.events_of("log_truncated", "n2"))
+    dropped = sum(event.log_truncated.entries for event in cluster.events_of("log_truncated", "n2"))
     assert dropped == len(FIGURE_7[case]) - same
 
 
-def test_an_append_is_accepted_only_behind_a_matching_entry() -> None:
+def test_an_append_is_accepted_only_after_a_matching_entry() -> None:
     """Log Matching (Raft §5.3): the consistency check."""
     for index, term in product(range(5), range(4)):
         cluster = Cluster(3, PLAIN, terms={"n1": [1, 1, 2]}, current_term=3)
@@ -110,7 +110,7 @@ def test_an_append_is_accepted_only_behind_a_matching_entry() -> None:
         assert cluster.log_terms("n1") == ([*[1, 1, 2][:index], 3] if expected else [1, 1, 2])
 
 
-def test_a_late_short_append_does_not_cut_what_a_longer_one_brought() -> None:
+def test_a_delayed_short_append_does_not_truncate_a_longer_one() -> None:
     """Raft figure 2, receiver rule 3: only a conflicting entry is deleted."""
     cluster = Cluster(3, PLAIN)
     entries = tuple(entry(1, b"v%d" % number, sequence=number) for number in (1, 2, 3))
@@ -148,15 +148,15 @@ FIGURE_8_SETTINGS = RaftSettings(pre_vote=False, check_quorum=False, append_entr
 def test_an_older_entry_is_not_committed_by_counting_copies() -> None:
     """Raft §5.4.2, figure 8 (c) and (d): entry 2 of term 2 is on three of five, and is overwritten.
 
-    n1 leads term 4 and replicates entry 2 to n3, but its own entry of term 4 reaches nobody.
+    n1 leads term 4 and replicates entry 2 to n3, but its own entry of term 4 reaches no follower.
     """
     cluster = Cluster(5, FIGURE_8_SETTINGS, terms=FIGURE_8_LOGS, current_term=3)
 
-    def lost(each: Envelope) -> bool:
-        appended = each.message.append_entries.entries
+    def lost(envelope: Envelope) -> bool:
+        appended = envelope.message.append_entries.entries
         return (
-            each.to == "n5"
-            or (each.kind == "append_entries" and each.to == "n4")
+            envelope.to == "n5"
+            or (envelope.kind == "append_entries" and envelope.to == "n4")
             or any(raft_pb2.Entry.FromString(data).term == 4 for data in appended)
         )
 
@@ -175,7 +175,7 @@ def test_an_older_entry_is_not_committed_by_counting_copies() -> None:
 def test_an_entry_of_the_present_term_commits_the_older_ones_below_it() -> None:
     """Raft §5.4.2, figure 8 (e)."""
     cluster = Cluster(5, FIGURE_8_SETTINGS, terms=FIGURE_8_LOGS, current_term=3)
-    cluster.elect("n1", drop=lambda each: "n5" in (each.sender, each.to))
+    cluster.elect("n1", drop=lambda envelope: "n5" in (envelope.sender, envelope.to))
     assert cluster.cores["n1"].status().commit_index == 3
     cluster.pass_time(FIGURE_8_SETTINGS.election_timeout_max_ns)
     cluster.wake("n5")
@@ -203,15 +203,15 @@ def test_messages_may_be_repeated_without_effect() -> None:
     cluster.elect("n1")
     cluster.answer("n1", put("k", b"v"))
     logs = [cluster.log(node) for node in cluster.members]
-    for each in list(cluster.delivered):
-        cluster.receive(each.to, each.sender, each.message)
+    for envelope in list(cluster.delivered):
+        cluster.receive(envelope.to, envelope.sender, envelope.message)
         cluster.settle()
     assert [cluster.log(node) for node in cluster.members] == logs
     assert cluster.role("n1") == event_pb2.ROLE_LEADER
 
 
 def test_minority_leader_never_acknowledges() -> None:
-    """A leader cut off from the majority cannot commit (Raft §5.3), and its entry is dropped."""
+    """A leader isolated from the majority cannot commit (Raft §5.3), and its entry is dropped."""
     cluster = Cluster(5)
     cluster.elect("n1")
     number = cluster.submit("n1", put("k", b"lost"))
@@ -228,5 +228,5 @@ def test_minority_leader_never_acknowledges() -> None:
         assert isinstance(answer, storage_pb2.GetResponse)
         assert answer.versions[0].value == b"kept"
     truncated = cluster.events_of("log_truncated")
-    dropped = [each.log_truncated.write_ids[0].sequence for each in truncated]
-    assert dropped == [1, 1], "n1 and n2 tell which write they dropped"
+    dropped = [event.log_truncated.write_ids[0].sequence for event in truncated]
+    assert dropped == [1, 1], "n1 and n2 report which write they dropped"

@@ -11,7 +11,7 @@ from tests.support.harness.raft_cluster import Cluster, Envelope, between, entry
 
 
 def appends(effects: list[Effect]) -> list[Send]:
-    return [each for each in effects if isinstance(each, Send)]
+    return [effect for effect in effects if isinstance(effect, Send)]
 
 
 def fill(cluster: Cluster, count: int, value: bytes = b"v") -> list[int]:
@@ -23,32 +23,32 @@ def fill(cluster: Cluster, count: int, value: bytes = b"v") -> list[int]:
     ]
 
 
-def take(cluster: Cluster) -> list[Effect]:
+def flush_leader(cluster: Cluster) -> list[Effect]:
     return cluster.cores["n1"].flush(cluster.now)
 
 
 def test_writes_between_two_flushes_share_one_message_and_one_disk_write() -> None:
-    """The messages stand before the own write: followers write meanwhile (dissertation §10.2.1)."""
+    """Messages precede the leader's disk write, so both overlap (dissertation §10.2.1)."""
     cluster = Cluster(3)
     cluster.elect("n1")
     fill(cluster, 10)
-    effects = take(cluster)
+    effects = flush_leader(cluster)
     assert [type(effect) for effect in effects] == [Send, Send, Persist]
     first, second = appends(effects)
     assert len(first.message.append_entries.entries) == 10  # type: ignore[attr-defined]
     assert first.message is second.message, "followers that are equally far share the object"
 
 
-def test_a_message_keeps_to_the_limits_and_a_window_of_them_is_under_way() -> None:
+def test_messages_respect_the_size_limit_and_the_in_flight_window() -> None:
     settings = RaftSettings(append_entries_max=4, inflight_appends_max=3)
     cluster = Cluster(3, settings)
     cluster.elect("n1")
     fill(cluster, 40)
-    sends = [each for each in appends(take(cluster)) if each.to == "n2"]
-    assert [len(each.message.append_entries.entries) for each in sends] == [4, 4, 4]  # type: ignore[attr-defined]
-    starts = [each.message.append_entries.prev_log_index for each in sends]  # type: ignore[attr-defined]
+    sends = [send for send in appends(flush_leader(cluster)) if send.to == "n2"]
+    assert [len(send.message.append_entries.entries) for send in sends] == [4, 4, 4]  # type: ignore[attr-defined]
+    starts = [send.message.append_entries.prev_log_index for send in sends]  # type: ignore[attr-defined]
     assert starts == [1, 5, 9], "the next one leaves before the first is answered"
-    assert appends(take(cluster)) == [], "the window is full"
+    assert appends(flush_leader(cluster)) == [], "the window is full"
 
 
 def test_an_answer_opens_the_window_again() -> None:
@@ -58,7 +58,9 @@ def test_an_answer_opens_the_window_again() -> None:
     numbers = fill(cluster, 40)
     cluster.wake("n1")
     cluster.settle()
-    assert all(isinstance(cluster.replies[each], storage_pb2.PutResponse) for each in numbers)
+    assert all(
+        isinstance(cluster.replies[request_id], storage_pb2.PutResponse) for request_id in numbers
+    )
 
 
 def test_an_entry_larger_than_the_limit_goes_alone() -> None:
@@ -67,7 +69,9 @@ def test_an_entry_larger_than_the_limit_goes_alone() -> None:
     numbers = fill(cluster, 3, b"x" * 1000)
     cluster.wake("n1")
     cluster.settle()
-    assert all(isinstance(cluster.replies[each], storage_pb2.PutResponse) for each in numbers)
+    assert all(
+        isinstance(cluster.replies[request_id], storage_pb2.PutResponse) for request_id in numbers
+    )
 
 
 def test_the_last_append_of_a_burst_may_be_lost_and_the_next_heartbeat_finds_out() -> None:
@@ -84,14 +88,14 @@ def test_a_silent_follower_costs_heartbeats_and_no_entries() -> None:
     cluster.elect("n1")
     sent: list[Envelope] = []
 
-    def lost(each: Envelope) -> bool:
-        if each.to == "n3":
-            sent.append(each)
-        return "n3" in (each.sender, each.to)
+    def lost(envelope: Envelope) -> bool:
+        if envelope.to == "n3":
+            sent.append(envelope)
+        return "n3" in (envelope.sender, envelope.to)
 
     for number in range(30):
         cluster.answer("n1", put("k", b"v", sequence=number + 1), drop=lost)
-    with_entries = [each for each in sent if each.message.append_entries.entries]
+    with_entries = [envelope for envelope in sent if envelope.message.append_entries.entries]
     assert len(with_entries) == 2
     cluster.heartbeat("n1", drop=lost)
     assert not sent[-1].message.append_entries.entries
@@ -108,7 +112,9 @@ def test_a_far_follower_catches_up_when_it_returns() -> None:
     cluster.heartbeat("n1")
     assert cluster.log("n3") == cluster.log("n1")
     carried = [
-        len(each.message.append_entries.entries) for each in cluster.delivered if each.to == "n3"
+        len(envelope.message.append_entries.entries)
+        for envelope in cluster.delivered
+        if envelope.to == "n3"
     ]
     assert sum(carried) == 200, "each entry travels once"
 
@@ -124,9 +130,9 @@ def test_backtracking_costs_a_message_per_conflicting_term_not_per_entry(length:
     cluster.elect("n1")
     assert cluster.log("n2") == cluster.log("n1")
     refusals = {"n2": 0, "n3": 0}
-    for each in cluster.delivered:
-        if each.kind == "append_entries_result":
-            refusals[each.sender] += not each.message.append_entries_result.success
+    for envelope in cluster.delivered:
+        if envelope.kind == "append_entries_result":
+            refusals[envelope.sender] += not envelope.message.append_entries_result.success
     assert refusals["n2"] <= 4
     assert refusals["n3"] == 1, "a log that is only short is found at once"
 
@@ -144,17 +150,17 @@ def test_truncation_reaches_the_disk_in_one_step_with_what_replaces_it() -> None
     assert len(writes[0]) >= 2
     event = cluster.events_of("log_truncated", "n2")[0].log_truncated
     assert (event.from_index, event.entries) == (2, 3)
-    assert [each.sequence for each in event.write_ids] == [2, 3, 4]
+    assert [write_id.sequence for write_id in event.write_ids] == [2, 3, 4]
 
 
-def test_a_leader_takes_in_no_more_than_its_bound() -> None:
+def test_a_leader_rejects_writes_beyond_its_uncommitted_limit() -> None:
     cluster = Cluster(3, RaftSettings(uncommitted_entries_max=5))
     cluster.elect("n1")
     numbers = fill(cluster, 7)
     assert isinstance(cluster.replies[numbers[-1]], Overloaded)
     cluster.wake("n1")
     cluster.settle()
-    answers = [type(cluster.replies[each]) for each in numbers]
+    answers = [type(cluster.replies[request_id]) for request_id in numbers]
     assert answers == [storage_pb2.PutResponse] * 5 + [Overloaded] * 2
 
 
@@ -205,11 +211,11 @@ def test_a_state_that_contradicts_itself_stops_the_node(damage: list[Put]) -> No
         cluster.start("n1")
 
 
-def test_a_single_node_answers_only_behind_its_own_write() -> None:
+def test_a_single_node_replies_only_after_its_disk_write() -> None:
     cluster = Cluster(1)
     cluster.elect("n1")
     fill(cluster, 2)
-    kinds = [type(effect).__name__ for effect in take(cluster)]
+    kinds = [type(effect).__name__ for effect in flush_leader(cluster)]
     assert kinds == ["Persist", "Reply", "Reply"]
 
 

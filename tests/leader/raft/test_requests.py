@@ -1,4 +1,4 @@
-"""What clients are told: reads, redirections, deadlines, retries."""
+"""Client requests: reads, redirects, deadlines and retries."""
 
 import pytest
 
@@ -36,21 +36,21 @@ def value_of(reply: object) -> bytes | None:
     return reply.versions[0].value
 
 
-def led(size: int = 3, settings: RaftSettings | None = None) -> Cluster:
+def cluster_with_leader(size: int = 3, settings: RaftSettings | None = None) -> Cluster:
     """Return a cluster that n1 leads."""
     cluster = Cluster(size, settings)
     cluster.elect("n1")
     return cluster
 
 
-# Who answers.
+# Redirects.
 
 
 @pytest.mark.parametrize("body", [put("k", b"v"), delete("k"), get("k")])
 def test_a_follower_names_the_leader_and_the_term(
     body: storage_pb2.PutRequest | storage_pb2.DeleteRequest | storage_pb2.GetRequest,
 ) -> None:
-    cluster = led()
+    cluster = cluster_with_leader()
     number = cluster.submit("n2", body)
     assert cluster.replies[number] == NotLeader("n1", 1)
     assert cluster.cores["n2"].status().counters["redirects"] == 1
@@ -67,15 +67,15 @@ def test_without_a_leader_the_hint_is_empty() -> None:
 
 
 def test_a_write_cannot_be_local() -> None:
-    cluster = led()
+    cluster = cluster_with_leader()
     body = put("k", b"v")
     body.consistency = storage_pb2.CONSISTENCY_LOCAL
     assert isinstance(cluster.answer("n1", body), InvalidRequest)
     assert cluster.log_terms("n1") == [1]
 
 
-def test_every_answer_says_who_served_it_in_which_term_and_where_in_the_log() -> None:
-    cluster = led()
+def test_every_response_names_the_node_the_term_and_the_log_index() -> None:
+    cluster = cluster_with_leader()
     written = cluster.answer("n1", put("k", b"v"))
     assert isinstance(written, storage_pb2.PutResponse)
     assert written.served == storage_pb2.Served(node="n1", term=1, log_index=2)
@@ -88,7 +88,7 @@ def test_every_answer_says_who_served_it_in_which_term_and_where_in_the_log() ->
 
 
 def test_a_read_returns_the_write_id_of_value_and_tombstone_alike() -> None:
-    cluster = led()
+    cluster = cluster_with_leader()
     assert value_of(cluster.answer("n1", get("k"))) is None
     cluster.answer("n1", put("k", b"v", client="a", sequence=1))
     read = cluster.answer("n1", get("k"))
@@ -103,7 +103,7 @@ def test_a_read_returns_the_write_id_of_value_and_tombstone_alike() -> None:
 
 def test_a_linearizable_read_waits_for_a_majority_to_confirm_the_leader() -> None:
     """Dissertation §6.4: a round of heartbeats after the read came in."""
-    cluster = led(5)
+    cluster = cluster_with_leader(5)
     number = cluster.submit("n1", get("k"))
     cluster.deliver(which=to("n2", "n3", "n4", "n5"))
     first, second, *_ = cluster.in_flight
@@ -114,8 +114,8 @@ def test_a_linearizable_read_waits_for_a_majority_to_confirm_the_leader() -> Non
 
 
 def test_answers_to_an_older_round_do_not_confirm_a_read() -> None:
-    """The mistake would be to count an answer to a question that was asked before the read."""
-    cluster = led(3)
+    """A response to a heartbeat that was sent before the read must not count."""
+    cluster = cluster_with_leader(3)
     first = cluster.submit("n1", get("k"))
     cluster.deliver(which=to("n2"))  # n2 says "you lead" to round 1, on its way
     later = cluster.submit("n1", get("k"))
@@ -127,7 +127,7 @@ def test_answers_to_an_older_round_do_not_confirm_a_read() -> None:
 
 
 def test_a_superseded_leader_answers_no_linearizable_read() -> None:
-    cluster = led(5, RaftSettings(check_quorum=False))
+    cluster = cluster_with_leader(5, RaftSettings(check_quorum=False))
     cluster.answer("n1", put("k", b"old"))
     cluster.elect("n3", drop=between("n3", "n4", "n5"))
     cluster.answer("n3", put("k", b"new", sequence=2), drop=between("n3", "n4", "n5"))
@@ -142,15 +142,15 @@ def test_a_superseded_leader_answers_no_linearizable_read() -> None:
 
 def test_a_new_leader_answers_no_read_before_an_entry_of_its_term_is_committed() -> None:
     """Raft §8: until then it does not know which of its entries are committed."""
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.answer("n1", put("k", b"v"))  # committed; n2 and n3 have not heard so
     cluster.campaign("n2")
     while cluster.role("n2") != event_pb2.ROLE_LEADER:
-        cluster.deliver(drop=lambda each: each.sender == "n1")
+        cluster.deliver(drop=lambda envelope: envelope.sender == "n1")
     number = cluster.submit("n2", get("k"))
     assert cluster.cores["n2"].status().commit_index < 2
     assert number not in cluster.replies
-    cluster.settle(drop=lambda each: "n1" in (each.sender, each.to))
+    cluster.settle(drop=lambda envelope: "n1" in (envelope.sender, envelope.to))
     # The no-op is committed: now a round can begin.
     assert value_of(cluster.replies[number]) == b"v"
 
@@ -167,19 +167,19 @@ def test_a_lone_node_answers_a_read_that_came_before_its_first_flush() -> None:
 
 
 def test_many_reads_share_one_round() -> None:
-    cluster = led(5)
+    cluster = cluster_with_leader(5)
     before = cluster.cores["n1"].status().counters["heartbeats_sent"]
     numbers = [cluster.submit("n1", get("k"), flush=False) for _ in range(100)]
     cluster.wake("n1")
     cluster.settle()
-    assert all(each in cluster.replies for each in numbers)
+    assert all(request_id in cluster.replies for request_id in numbers)
     status = cluster.cores["n1"].status()
     assert status.counters["heartbeats_sent"] - before == 4
     assert status.counters["read_rounds"] == 1
 
 
 def test_a_read_rides_on_appends_that_leave_anyway() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.submit("n1", put("k", b"v"), flush=False)
     cluster.submit("n1", get("k"), flush=False)
     effects = cluster.cores["n1"].flush(cluster.now)
@@ -187,19 +187,19 @@ def test_a_read_rides_on_appends_that_leave_anyway() -> None:
 
 
 def test_reads_that_come_during_a_round_share_the_next_one() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.submit("n1", get("k"))
-    cluster.in_flight, held = [], cluster.in_flight
+    cluster.in_flight, stored = [], cluster.in_flight
     numbers = [cluster.submit("n1", get("k")) for _ in range(10)]
     assert cluster.in_flight == []
-    cluster.in_flight = held
+    cluster.in_flight = stored
     cluster.settle()
-    assert all(each in cluster.replies for each in numbers)
+    assert all(request_id in cluster.replies for request_id in numbers)
     assert cluster.cores["n1"].status().counters["read_rounds"] == 2
 
 
 def test_a_local_read_is_answered_by_any_node_without_a_message() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.answer("n1", put("k", b"v"))
     cluster.heartbeat("n1")
     number = cluster.submit("n3", get("k", local=True))
@@ -209,8 +209,8 @@ def test_a_local_read_is_answered_by_any_node_without_a_message() -> None:
 
 def test_the_default_read_is_what_the_setting_says() -> None:
     body = storage_pb2.GetRequest(key="k")
-    assert isinstance(led(3).answer("n2", body), NotLeader)
-    local = led(3, RaftSettings(default_read=DefaultRead.LOCAL))
+    assert isinstance(cluster_with_leader(3).answer("n2", body), NotLeader)
+    local = cluster_with_leader(3, RaftSettings(default_read=DefaultRead.LOCAL))
     assert value_of(local.answer("n2", body)) is None
 
 
@@ -218,7 +218,7 @@ def test_the_default_read_is_what_the_setting_says() -> None:
 
 
 def test_an_uncommitted_write_is_indefinite_at_its_deadline() -> None:
-    cluster = led(3, RaftSettings(check_quorum=False))
+    cluster = cluster_with_leader(3, RaftSettings(check_quorum=False))
     number = cluster.submit("n1", put("k", b"v"), timeout_ns=100 * MS)
     cluster.settle(drop=between("n1"))
     cluster.pass_time(100 * MS - 1)
@@ -239,44 +239,46 @@ def test_an_uncommitted_write_is_indefinite_at_its_deadline() -> None:
 
 
 def test_a_read_is_answered_at_its_deadline() -> None:
-    cluster = led(3, RaftSettings(check_quorum=False))
+    cluster = cluster_with_leader(3, RaftSettings(check_quorum=False))
     started_ns = cluster.now_ns
-    numbers = [cluster.submit("n1", get("k"), timeout_ns=each * MS) for each in (100, 50, 200)]
+    numbers = [
+        cluster.submit("n1", get("k"), timeout_ns=timeout_ms * MS) for timeout_ms in (100, 50, 200)
+    ]
     cluster.settle(drop=between("n1"))
     for elapsed, answered in ((49, 0), (50, 1), (150, 2), (250, 3)):
         cluster.now_ns = started_ns + elapsed * MS
         cluster.wake("n1")
         cluster.settle(drop=between("n1"))
-        assert sum(each in cluster.replies for each in numbers) == answered
-    assert all(cluster.replies[each] == QuorumTimeout(1, 2) for each in numbers)
+        assert sum(request_id in cluster.replies for request_id in numbers) == answered
+    assert all(cluster.replies[request_id] == QuorumTimeout(1, 2) for request_id in numbers)
 
 
 def test_a_request_whose_deadline_has_passed_is_refused_definitely() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     error = cluster.replies[cluster.submit("n1", put("k", b"v"), timeout_ns=0)]
     assert isinstance(error, Overloaded)
     assert error.definite
     assert cluster.log_terms("n1") == [1]
 
 
-def test_a_leader_that_steps_down_answers_everybody_who_waits() -> None:
+def test_a_leader_that_steps_down_answers_all_pending_requests() -> None:
     """What others may hold is indefinite; what no message mentioned is definitely not done."""
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     sent = cluster.submit("n1", put("k", b"1", client="a"))
     read = cluster.submit("n1", get("k"))
-    kept_back = cluster.submit("n1", put("k", b"2", client="b"), flush=False)
+    unsent = cluster.submit("n1", put("k", b"2", client="b"), flush=False)
     cluster.in_flight.clear()
     cluster.pass_time(SECOND)
     cluster.wake("n1")
     assert cluster.replies[sent] == LeadershipLost(1)
     assert cluster.replies[read] == NotLeader("", 1)
-    assert cluster.replies[kept_back] == NotLeader("", 1)
+    assert cluster.replies[unsent] == NotLeader("", 1)
     assert cluster.log_terms("n1") == [1, 1], "the noop and what was sent"
     assert cluster.cores["n1"].status().last_index == 2
 
 
 def test_an_answer_names_the_new_leader_when_it_is_known() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     read = cluster.submit("n1", get("k"))
     cluster.in_flight.clear()
     cluster.elect("n2", drop=between("n2", "n3"))
@@ -289,39 +291,39 @@ def test_an_answer_names_the_new_leader_when_it_is_known() -> None:
 
 def test_a_retried_write_takes_effect_once_and_gets_the_original_answer() -> None:
     """Dissertation §6.3. A second put of "1" would undo the put of "2" by another client."""
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     first = cluster.answer("n1", put("k", b"1", client="a"))
     cluster.answer("n1", put("k", b"2", client="b"))
-    again = cluster.answer("n1", put("k", b"1", client="a"))
-    assert again == first
+    retried = cluster.answer("n1", put("k", b"1", client="a"))
+    assert retried == first
     assert value_of(cluster.answer("n1", get("k"))) == b"2"
 
 
 def test_a_write_retried_while_the_first_try_is_under_way_takes_effect_once() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     body = compare_and_set("k", None, b"1")
     numbers = [cluster.submit("n1", body, flush=False) for _ in range(2)]
     cluster.wake("n1")
     cluster.settle()
-    first, second = (cluster.replies[each] for each in numbers)
+    first, second = (cluster.replies[request_id] for request_id in numbers)
     assert isinstance(first, storage_pb2.CompareAndSetResponse), "not a conflict with itself"
     assert first == second
 
 
 def test_a_write_retried_at_the_next_leader_gets_the_original_place_in_the_log() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     body = compare_and_set("k", None, b"1")
     number = cluster.submit("n1", body)
     cluster.settle(drop=to("n1"))
     assert number not in cluster.replies
     cluster.elect("n2", drop=between("n2", "n3"))
-    again = cluster.answer("n2", body, drop=between("n2", "n3"))
-    assert isinstance(again, storage_pb2.CompareAndSetResponse)
-    assert again.served == storage_pb2.Served(node="n2", term=1, log_index=2)
+    retried = cluster.answer("n2", body, drop=between("n2", "n3"))
+    assert isinstance(retried, storage_pb2.CompareAndSetResponse)
+    assert retried.served == storage_pb2.Served(node="n2", term=1, log_index=2)
 
 
 def test_a_conflict_stays_a_conflict_when_it_is_retried() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     body = compare_and_set("k", b"1", b"2", client="a")
     assert isinstance(cluster.answer("n1", body), Conflict)
     cluster.answer("n1", put("k", b"1", client="b"))
@@ -330,7 +332,7 @@ def test_a_conflict_stays_a_conflict_when_it_is_retried() -> None:
 
 
 def test_an_abandoned_write_does_not_overtake_its_clients_next_one() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.answer("n1", put("k", b"next", sequence=2))
     late = cluster.answer("n1", put("k", b"abandoned", sequence=1))
     assert isinstance(late, Indefinite)
@@ -338,19 +340,19 @@ def test_an_abandoned_write_does_not_overtake_its_clients_next_one() -> None:
 
 
 def test_sessions_survive_a_restart() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     first = cluster.answer("n1", put("k", b"1", client="a"))
     cluster.answer("n1", put("k", b"2", client="b"))
     for node in cluster.members:
         cluster.start(node)
     cluster.elect("n1")
-    again = cluster.answer("n1", put("k", b"1", client="a"))
-    assert again == first
+    retried = cluster.answer("n1", put("k", b"1", client="a"))
+    assert retried == first
     assert value_of(cluster.answer("n1", get("k"))) == b"2"
 
 
 @pytest.mark.parametrize(
-    ("held", "expected", "wins"),
+    ("stored", "expected", "wins"),
     [
         (None, None, True),
         (None, b"", False),  # a missing key holds nothing, not an empty value
@@ -363,35 +365,38 @@ def test_sessions_survive_a_restart() -> None:
     ],
 )
 def test_compare_and_set_compares_value_and_absence(
-    held: bytes | str | None, expected: bytes | None, wins: bool
+    stored: bytes | str | None, expected: bytes | None, wins: bool
 ) -> None:
-    cluster = led(1)
-    if isinstance(held, bytes):
-        cluster.answer("n1", put("k", held, client="a"))
-    elif held:
+    cluster = cluster_with_leader(1)
+    if isinstance(stored, bytes):
+        cluster.answer("n1", put("k", stored, client="a"))
+    elif stored:
         cluster.answer("n1", delete("k", client="a"))
     reply = cluster.answer("n1", compare_and_set("k", expected, b"new", client="b"))
     assert isinstance(reply, storage_pb2.CompareAndSetResponse if wins else Conflict)
-    found = value_of(cluster.answer("n1", get("k")))
-    assert found == (b"new" if wins else held if isinstance(held, bytes) else None)
+    actual = value_of(cluster.answer("n1", get("k")))
+    assert actual == (b"new" if wins else stored if isinstance(stored, bytes) else None)
 
 
 def test_contents_list_every_key_with_its_version_and_no_values() -> None:
-    cluster = led(3)
+    cluster = cluster_with_leader(3)
     cluster.answer("n1", put("b", b"x", sequence=1))
     cluster.answer("n1", put("a", b"y", sequence=2))
     cluster.answer("n1", delete("b", sequence=3))
-    held = list(cluster.cores["n1"].contents())
-    assert [(each.key, each.versions[0].tombstone) for each in held] == [("a", False), ("b", True)]
-    assert [each.versions[0].write_id.sequence for each in held] == [2, 3]
-    assert all(each.versions[0].value == b"" for each in held)
-    assert list(held[0].owners) == ["n1", "n2", "n3"]
+    stored = list(cluster.cores["n1"].contents())
+    assert [(item.key, item.versions[0].tombstone) for item in stored] == [
+        ("a", False),
+        ("b", True),
+    ]
+    assert [item.versions[0].write_id.sequence for item in stored] == [2, 3]
+    assert all(item.versions[0].value == b"" for item in stored)
+    assert list(stored[0].owners) == ["n1", "n2", "n3"]
     assert cluster.cores["n1"].status().keys == 2
 
 
-def test_a_reply_stands_behind_nothing_that_is_not_written() -> None:
+def test_a_reply_follows_the_disk_write_of_its_entry() -> None:
     """In every effect list of the leader the own entries are written before they are answered."""
-    cluster = led(1)
+    cluster = cluster_with_leader(1)
     cluster.effects.clear()
     cluster.answer("n1", put("k", b"v"))
     kinds = [type(effect).__name__ for _, effect in cluster.effects]

@@ -1,4 +1,4 @@
-"""Sessions (dissertation §6.3): how they end, at the same entry everywhere, and what without."""
+"""Client sessions (dissertation §6.3): deterministic expiry, and retries without sessions."""
 
 from leader.raft import RaftSettings
 from leader.raft.state_machine import StateMachine
@@ -17,7 +17,7 @@ def machine_after(settings: RaftSettings, *writes: tuple[int, str, int]) -> Stat
     return machine
 
 
-def test_a_session_ends_its_timeout_after_its_last_write() -> None:
+def test_a_session_expires_one_timeout_after_its_last_write() -> None:
     settings = RaftSettings(session_timeout_ns=100 * MS)
     assert machine_after(settings, (0, "a", 1), (90, "a", 2), (189, "b", 1)).sessions == 2
     assert machine_after(settings, (0, "a", 1), (90, "a", 2), (190, "b", 1)).sessions == 1
@@ -27,8 +27,8 @@ def test_beyond_the_limit_the_session_that_wrote_longest_ago_ends() -> None:
     settings = RaftSettings(sessions_max=2)
     machine = machine_after(settings, (0, "a", 1), (1, "b", 1), (2, "a", 2), (3, "c", 1))
     assert machine.sessions == 2
-    again = machine.apply(5, raft_pb2.Entry(term=1, put=put("a", b"late", "a", 2)))
-    assert again.index == 3, "a is known still: it was b that ended"
+    retried = machine.apply(5, raft_pb2.Entry(term=1, put=put("a", b"late", "a", 2)))
+    assert retried.index == 3, "a is known still: it was b that ended"
 
 
 def test_a_snapshot_carries_the_age_of_sessions() -> None:
@@ -40,8 +40,8 @@ def test_a_snapshot_carries_the_age_of_sessions() -> None:
         copy.restore(data)
     copy.restored(raft_pb2.Snapshot(index=2, cluster_time_ms=50))
     for index, time_ms in enumerate((99, 100, 149, 150), 3):
-        for each in (machine, copy):
-            each.apply(index, raft_pb2.Entry(term=1, cluster_time_ms=time_ms))
+        for replica in (machine, copy):
+            replica.apply(index, raft_pb2.Entry(term=1, cluster_time_ms=time_ms))
         assert machine.sessions == copy.sessions
     assert copy.sessions == 0
 
@@ -58,7 +58,7 @@ def test_the_time_of_the_cluster_goes_on_under_a_new_leader() -> None:
     cluster.answer("n2", put("k", b"w", sequence=2))
     times = [raft_pb2.Entry.FromString(data).cluster_time_ms for data in cluster.log("n2")]
     assert times[1] - times[0] == 250
-    assert times[2] - times[1] == 0, "what passes between two leaders is nobody's time"
+    assert times[2] - times[1] == 0, "time without a leader does not count"
     assert times[3] - times[2] == 100
 
 

@@ -1,4 +1,4 @@
-"""What a scenario may set, and what it is told when that does not fit together."""
+"""Validation of Raft's settings, and the guarantees that follow from them."""
 
 from dataclasses import replace
 from typing import Any
@@ -37,7 +37,7 @@ def test_a_clash_names_both_values(change: dict[str, Any], problem: str) -> None
     assert list(replace(RaftSettings(), **change).problems(3)) == [problem]
 
 
-def test_all_problems_are_told_at_once() -> None:
+def test_all_problems_are_reported_together() -> None:
     settings = RaftSettings(heartbeat_ns=400_000_000, election_timeout_max_ns=1)
     assert len(list(settings.problems(3))) == 2
 
@@ -53,7 +53,7 @@ def test_the_backend_is_found_by_name_and_says_what_it_offers() -> None:
     }
 
 
-def test_the_promise_follows_the_default_read() -> None:
+def test_the_guarantees_follow_the_default_read_level() -> None:
     assert backend.promises(RaftSettings(), 3).fresh
     local = backend.promises(RaftSettings(default_read=DefaultRead.LOCAL), 3)
     assert not local.fresh

@@ -1,7 +1,7 @@
 """Raft where it is hardest: settings and networks on which leaders change all the time.
 
 Every seed is another cluster, and the invariants of Raft figure 3 are checked at every step. Which
-broken cores they catch is in ``test_simulation_invariants`` and ``test_simulation_planted``.
+broken cores they catch is in ``tests/simulation/test_invariants.py`` and ``tests/fuzz``.
 """
 
 import os
@@ -14,7 +14,7 @@ from replication.backends.registry import load_backend
 from replication.fuzz.seeds import swarm
 from replication.protocol import Family
 
-# The gate tries others every day, and more of them.
+# CI tries other seeds every day, and more of them.
 FIRST_SEED = int(os.environ.get("RAFT_SEED", "0"))
 SEEDS = range(FIRST_SEED, FIRST_SEED + int(os.environ.get("RAFT_SEEDS", "10")))
 
@@ -83,7 +83,7 @@ def test_raft_is_safe_and_makes_progress_after_healing(worlds: dict[str, Any]) -
     results = list(swarm(worlds, "raft", product(SEEDS, [Family.LEADER])))
     assert not any(result.failure for result in results)
     acknowledged = sum(result.acknowledged for result in results)
-    assert acknowledged > 100 * len(SEEDS), "a world in which nothing happens judges nothing"
+    assert acknowledged > 100 * len(SEEDS), "too few operations for a meaningful check"
 
 
 @pytest.mark.parametrize("name", ["acknowledges_before_commit", "stale_reads"])

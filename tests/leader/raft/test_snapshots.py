@@ -31,7 +31,7 @@ def write(cluster: Cluster, count: int, leader: str = "n1", drop: str = "") -> N
         assert isinstance(answer, storage_pb2.PutResponse)
 
 
-def tend(cluster: Cluster, *nodes: str, drop: str = "") -> None:
+def finish_compaction(cluster: Cluster, *nodes: str, drop: str = "") -> None:
     """Let the steps of compaction that are due happen, and nothing else."""
     for _ in range(100):
         cluster.pass_time(CHUNK_GAP_NS)
@@ -44,19 +44,19 @@ def tend(cluster: Cluster, *nodes: str, drop: str = "") -> None:
     raise AssertionError("compaction does not end")
 
 
-def lagging(settings: RaftSettings = SETTINGS) -> Cluster:
+def cluster_with_lagging_n3(settings: RaftSettings = SETTINGS) -> Cluster:
     """Return a cluster whose n3 has missed what the others know from a snapshot only."""
     cluster = Cluster(3, settings)
     cluster.elect("n1")
-    fall_silent(cluster, "n3")
+    isolate_for_timeout(cluster, "n3")
     write(cluster, 20, drop="n3")
-    tend(cluster, "n1", "n2", drop="n3")
+    finish_compaction(cluster, "n1", "n2", drop="n3")
     assert cluster.cores["n1"].replica.log.start_index > 1
     return cluster
 
 
-def fall_silent(cluster: Cluster, node: str, leader: str = "n1") -> None:
-    """Let an election timeout pass in which the leader hears from everybody but ``node``."""
+def isolate_for_timeout(cluster: Cluster, node: str, leader: str = "n1") -> None:
+    """Let an election timeout pass in which the leader hears from all nodes except ``node``."""
     beats = cluster.settings.election_timeout_max_ns // cluster.settings.heartbeat_ns
     for _ in range(beats + 1):
         cluster.heartbeat(leader, drop=to(node))
@@ -64,19 +64,19 @@ def fall_silent(cluster: Cluster, node: str, leader: str = "n1") -> None:
 
 def with_entries(node: str) -> Rule:
     """Messages that bring ``node`` entries; heartbeats do not."""
-    return lambda each: each.to == node and len(each.message.append_entries.entries) > 0
+    return lambda envelope: envelope.to == node and len(envelope.message.append_entries.entries) > 0
 
 
 def entries_kept(cluster: Cluster) -> list[int]:
-    """Return how many entries n1 kept behind each of its snapshots."""
+    """Return how many entries n1 kept before each of its snapshots."""
     start_index, kept = 0, []
-    for each in cluster.events_of("snapshot_taken", "n1"):
-        start_index += each.snapshot_taken.entries_dropped
-        kept.append(each.snapshot_taken.index - start_index)
+    for event in cluster.events_of("snapshot_taken", "n1"):
+        start_index += event.snapshot_taken.entries_dropped
+        kept.append(event.snapshot_taken.index - start_index)
     return kept
 
 
-def starve(cluster: Cluster, count: int) -> None:
+def write_without_n3(cluster: Cluster, count: int) -> None:
     """Put ``count`` values; none of them gets through to n3, which answers heartbeats."""
     first = cluster.cores["n1"].replica.log.last_index
     for number in range(first, first + count):
@@ -89,9 +89,10 @@ def starve(cluster: Cluster, count: int) -> None:
 def chunks(sent: list[Envelope]) -> list[int]:
     """Return the numbers of the chunks among ``sent``."""
     return [
-        each.message.install_snapshot.position - 1
-        for each in sent
-        if each.kind == "install_snapshot" and each.message.install_snapshot.HasField("data")
+        envelope.message.install_snapshot.position - 1
+        for envelope in sent
+        if envelope.kind == "install_snapshot"
+        and envelope.message.install_snapshot.HasField("data")
     ]
 
 
@@ -107,15 +108,15 @@ def deliver_chunks(cluster: Cluster, count: int) -> None:
     raise AssertionError("no chunks arrive")
 
 
-def test_a_snapshot_takes_the_place_of_the_log_and_a_restart_finds_the_same_state() -> None:
+def test_a_snapshot_replaces_the_log_and_a_restart_restores_the_same_state() -> None:
     cluster = Cluster(1, SETTINGS)
     cluster.elect("n1")
     write(cluster, 15)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     write(cluster, 3)
     before = cluster.get_all("n1")
-    taken = [each.snapshot_taken for each in cluster.events_of("snapshot_taken")]
-    assert [each.index for each in taken] == [10]
+    taken = [event.snapshot_taken for event in cluster.events_of("snapshot_taken")]
+    assert [snapshot.index for snapshot in taken] == [10]
     assert taken[0].bytes == sum(len(data) for _, data in cluster.disks["n1"].scan("snapshot"))
     assert next(key for key, _ in cluster.disks["n1"].scan("log")) == log_key(11)
     cluster.start("n1")
@@ -128,17 +129,17 @@ def test_a_restart_from_a_snapshot_remembers_what_clients_have_written() -> None
     cluster = Cluster(1, SETTINGS)
     cluster.elect("n1")
     write(cluster, 12)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     index = cluster.cores["n1"].replica.snapshots.index
     cluster.start("n1")
     cluster.elect("n1")
-    again = cluster.answer("n1", put(f"k{index - 1}", b"v" * 40, sequence=index - 1))
+    repeated = cluster.answer("n1", put(f"k{index - 1}", b"v" * 40, sequence=index - 1))
     # The sequence of the last write in the snapshot, or one that a later write has superseded.
     assert cluster.cores["n1"].replica.machine.get(f"k{index - 1}") is not None
-    assert not isinstance(again, storage_pb2.PutResponse) or again.served.log_index == index
+    assert not isinstance(repeated, storage_pb2.PutResponse) or repeated.served.log_index == index
 
 
-def test_a_snapshot_is_written_in_steps_and_what_comes_meanwhile_is_not_in_it() -> None:
+def test_a_snapshot_is_written_in_steps_and_excludes_later_writes() -> None:
     cluster = Cluster(1, SETTINGS)
     cluster.elect("n1")
     write(cluster, 10)
@@ -147,7 +148,7 @@ def test_a_snapshot_is_written_in_steps_and_what_comes_meanwhile_is_not_in_it() 
     assert replica.snapshots.complete is None
     index = 10  # the entry with which it was due
     write(cluster, 5)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     assert replica.snapshots.complete is not None
     assert replica.snapshots.index == index, "as of the entry at which it was begun"
     cluster.disks["n1"].write([Erase("log", log_key(replica.snapshots.index + 1), None)])
@@ -158,11 +159,11 @@ def test_a_snapshot_is_written_in_steps_and_what_comes_meanwhile_is_not_in_it() 
     assert len(restored.machine) == replica.snapshots.index - 1, "one key per entry but the no-op"
 
 
-def test_the_snapshot_before_stays_valid_until_the_next_is_complete() -> None:
+def test_the_previous_snapshot_stays_valid_until_the_next_is_complete() -> None:
     cluster = Cluster(1, SETTINGS)
     cluster.elect("n1")
     write(cluster, 10)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     first = cluster.cores["n1"].replica.snapshots.index
     write(cluster, 30)
     core = cluster.cores["n1"]
@@ -176,7 +177,7 @@ def test_the_snapshot_before_stays_valid_until_the_next_is_complete() -> None:
     assert replica.snapshots.index == first
     cluster.elect("n1")
     assert cluster.get_all("n1") == keys
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     left = {key[:8] for key, _ in cluster.disks["n1"].scan("snapshot")}
     assert left == {chunk_key(replica.snapshots.index, 0)[:8]}, "what was cut short is gone"
 
@@ -188,8 +189,8 @@ def test_no_snapshot_is_taken_before_the_log_is_as_large_as_the_last_one() -> No
     cluster.elect("n1")
     for number in range(1, 31):
         cluster.answer("n1", put(f"k{number}", b"v" * 500, sequence=number))
-        tend(cluster, "n1")
-    sizes = [each.snapshot_taken.bytes for each in cluster.events_of("snapshot_taken")]
+        finish_compaction(cluster, "n1")
+    sizes = [event.snapshot_taken.bytes for event in cluster.events_of("snapshot_taken")]
     assert 2 <= len(sizes) <= 6
     assert all(after > 1.7 * before for before, after in pairwise(sizes[1:]))
 
@@ -199,7 +200,7 @@ def test_a_few_entries_stay_for_followers_that_lag_a_little() -> None:
     cluster.elect("n1")
     write(cluster, 12)
     write(cluster, 3, drop="n3")
-    tend(cluster, "n1", "n2")
+    finish_compaction(cluster, "n1", "n2")
     log = cluster.cores["n1"].replica.log
     assert log.start_index == cluster.cores["n1"].replica.snapshots.index - 4
     cluster.heartbeat("n1")
@@ -209,7 +210,7 @@ def test_a_few_entries_stay_for_followers_that_lag_a_little() -> None:
 
 
 def test_a_follower_that_lags_behind_the_log_gets_a_snapshot_and_then_entries() -> None:
-    cluster = lagging()
+    cluster = cluster_with_lagging_n3()
     write(cluster, 2)
     for _ in range(3):
         cluster.heartbeat("n1")
@@ -225,8 +226,8 @@ def test_a_follower_that_lags_behind_the_log_gets_a_snapshot_and_then_entries() 
     assert cluster.cores["n3"].replica.commit_index >= installed.index
 
 
-def test_a_follower_that_restarts_half_way_goes_on_where_it_was() -> None:
-    cluster = lagging()
+def test_a_follower_that_restarts_mid_transfer_resumes_it() -> None:
+    cluster = cluster_with_lagging_n3()
     half = 3
     deliver_chunks(cluster, half)
     assert cluster.cores["n3"].replica.snapshots.incoming is not None
@@ -239,22 +240,24 @@ def test_a_follower_that_restarts_half_way_goes_on_where_it_was() -> None:
     cluster.delivered.clear()
     for _ in range(3):
         cluster.heartbeat("n1")
-    again = chunks(cluster.delivered)
-    assert min(again) == already, "nothing that is durable comes a second time"
+    repeated = chunks(cluster.delivered)
+    assert min(repeated) == already, "nothing that is durable comes a second time"
     assert cluster.events_of("snapshot_installed", "n3")
 
 
 def test_a_late_chunk_of_an_older_snapshot_does_not_end_the_present_one() -> None:
-    cluster = lagging()
+    cluster = cluster_with_lagging_n3()
     deliver_chunks(cluster, 1)
-    late = next(each for each in cluster.delivered if chunks([each]) == [0])
+    late = next(envelope for envelope in cluster.delivered if chunks([envelope]) == [0])
     cluster.in_flight.clear()
-    fall_silent(cluster, "n3")
+    isolate_for_timeout(cluster, "n3")
     write(cluster, 30, drop="n3")
-    tend(cluster, "n1", "n2", drop="n3")
+    finish_compaction(cluster, "n1", "n2", drop="n3")
     cluster.delivered.clear()
     deliver_chunks(cluster, 6)
-    old, new = (each.message.install_snapshot.snapshot for each in (late, cluster.delivered[-1]))
+    old, new = (
+        envelope.message.install_snapshot.snapshot for envelope in (late, cluster.delivered[-1])
+    )
     assert old.index < new.index
     cluster.receive("n3", "n1", late.message)
     for _ in range(4):
@@ -262,8 +265,8 @@ def test_a_late_chunk_of_an_older_snapshot_does_not_end_the_present_one() -> Non
     assert cluster.cores["n3"].replica.snapshots.index == new.index
 
 
-def test_a_new_leader_goes_on_with_a_snapshot_of_the_same_bytes() -> None:
-    cluster = lagging()
+def test_a_new_leader_resumes_the_transfer_of_an_identical_snapshot() -> None:
+    cluster = cluster_with_lagging_n3()
     deliver_chunks(cluster, 2)
     headers = [cluster.cores[node].replica.snapshots.complete for node in ("n1", "n2")]
     assert headers[0] is not None
@@ -281,16 +284,16 @@ def test_a_new_leader_goes_on_with_a_snapshot_of_the_same_bytes() -> None:
     assert cluster.events_of("snapshot_installed", "n3")[0].snapshot_installed.sender == "n2"
 
 
-def test_lost_chunks_are_sent_again_and_no_more_than_a_few_are_under_way() -> None:
-    cluster = lagging()
+def test_lost_chunks_are_resent_and_few_are_in_flight() -> None:
+    cluster = cluster_with_lagging_n3()
     lost: set[int] = set()
     highest = 0
 
-    def lose(each: Envelope) -> bool:
+    def lose(envelope: Envelope) -> bool:
         nonlocal highest
-        under_way = chunks(cluster.in_flight) if cluster.in_flight else []
-        highest = max(highest, len(under_way))
-        number = chunks([each])
+        in_flight = chunks(cluster.in_flight) if cluster.in_flight else []
+        highest = max(highest, len(in_flight))
+        number = chunks([envelope])
         if number and number[0] % 3 == 1 and number[0] not in lost:
             lost.add(number[0])
             return True
@@ -306,21 +309,21 @@ def test_lost_chunks_are_sent_again_and_no_more_than_a_few_are_under_way() -> No
 
 
 def test_a_dead_follower_is_asked_and_not_flooded() -> None:
-    cluster = lagging()
+    cluster = cluster_with_lagging_n3()
     sent: list[Envelope] = []
     for _ in range(5):
         cluster.pass_time(SETTINGS.heartbeat_ns)
         cluster.wake("n1")
-        sent += [each for each in cluster.in_flight if each.to == "n3"]
+        sent += [envelope for envelope in cluster.in_flight if envelope.to == "n3"]
         cluster.settle(to("n3"))
-    assert {each.kind for each in sent} <= {"install_snapshot", "append_entries"}
+    assert {envelope.kind for envelope in sent} <= {"install_snapshot", "append_entries"}
     assert chunks(sent) == [], "chunks leave when it has answered"
 
 
-def test_the_log_behind_a_snapshot_that_is_being_sent_is_kept() -> None:
-    """Else a follower that needs long for a snapshot would need the next one right away."""
-    cluster = lagging()
-    cluster.heartbeat("n1", drop=lambda each: bool(chunks([each])))
+def test_the_log_after_a_snapshot_in_transfer_is_kept() -> None:
+    """Otherwise a follower that needs long for a snapshot would need the next one right away."""
+    cluster = cluster_with_lagging_n3()
+    cluster.heartbeat("n1", drop=lambda envelope: bool(chunks([envelope])))
     follower = cluster.cores["n1"].leader.followers["n3"]  # type: ignore[union-attr]
     assert follower.state is State.SNAPSHOT
     assert follower.install is not None
@@ -330,8 +333,8 @@ def test_the_log_behind_a_snapshot_that_is_being_sent_is_kept() -> None:
             body = put(
                 f"more{number}", b"v" * 400, client=f"d{cluster.now_ns}", sequence=number + 1
             )
-            cluster.answer("n1", body, drop=lambda each: bool(chunks([each])))
-            cluster.heartbeat("n1", drop=lambda each: bool(chunks([each])))
+            cluster.answer("n1", body, drop=lambda envelope: bool(chunks([envelope])))
+            cluster.heartbeat("n1", drop=lambda envelope: bool(chunks([envelope])))
     replica = cluster.cores["n1"].replica
     assert replica.snapshots.index > sent_index, "newer ones were taken meanwhile"
     assert replica.log.start_index <= sent_index
@@ -342,13 +345,13 @@ def test_the_log_behind_a_snapshot_that_is_being_sent_is_kept() -> None:
 
 
 def test_the_log_is_kept_for_a_follower_that_catches_up_after_a_snapshot() -> None:
-    """Else one on a slow link would be brought a snapshot after the other and never catch up."""
-    cluster = lagging()
+    """Otherwise a follower on a slow link would get snapshot after snapshot and never catch up."""
+    cluster = cluster_with_lagging_n3()
     for _ in range(3):
         cluster.heartbeat("n1")
     assert len(cluster.events_of("snapshot_installed", "n3")) == 1
     replica = cluster.cores["n1"].replica
-    starve(cluster, 60)
+    write_without_n3(cluster, 60)
     assert replica.snapshots.index > cluster.cores["n3"].replica.commit_index, "newer ones"
     for _ in range(4):
         cluster.heartbeat("n1")
@@ -366,16 +369,16 @@ def test_what_is_kept_for_a_follower_that_lags_is_bounded(
 ) -> None:
     cluster = Cluster(3, settings)
     cluster.elect("n1")
-    starve(cluster, 80)
+    write_without_n3(cluster, 80)
     kept = entries_kept(cluster)
     assert 3 * entries_max / 4 < max(kept) <= entries_max
     assert cluster.events_of("snapshot_installed", "n3"), "the way out of the bound"
 
 
-def test_a_follower_that_lags_by_more_than_the_bound_costs_nobody_the_trailing_entries() -> None:
+def test_a_follower_that_lags_beyond_the_bound_does_not_reduce_the_trailing_entries() -> None:
     cluster = Cluster(3, replace(SETTINGS, snapshot_trailing_entries=60))
     cluster.elect("n1")
-    starve(cluster, 80)
+    write_without_n3(cluster, 80)
     assert max(entries_kept(cluster)) == 60
     assert sorted(entries_kept(cluster)) == entries_kept(cluster), "and none but the oldest goes"
 
@@ -383,9 +386,9 @@ def test_a_follower_that_lags_by_more_than_the_bound_costs_nobody_the_trailing_e
 def test_nothing_is_kept_for_a_follower_that_is_silent() -> None:
     cluster = Cluster(3, SETTINGS)
     cluster.elect("n1")
-    fall_silent(cluster, "n3")
+    isolate_for_timeout(cluster, "n3")
     write(cluster, 20, drop="n3")
-    tend(cluster, "n1", "n2", drop="n3")
+    finish_compaction(cluster, "n1", "n2", drop="n3")
     replica = cluster.cores["n1"].replica
     assert replica.log.start_index == replica.snapshots.index >= 10
 
@@ -394,7 +397,7 @@ def test_a_follower_that_has_the_entry_needs_no_snapshot_to_know_it_committed() 
     cluster = Cluster(3, SETTINGS)
     cluster.elect("n1")
     write(cluster, 12)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     replica = cluster.cores["n1"].replica
     assert replica.snapshots.complete is not None
     leader = cluster.cores["n1"].leader
@@ -407,18 +410,18 @@ def test_a_follower_that_has_the_entry_needs_no_snapshot_to_know_it_committed() 
     assert leader.followers["n2"].state is State.REPLICATE
 
 
-def test_entries_that_a_snapshot_contradicts_are_dropped_and_told() -> None:
+def test_entries_that_conflict_with_a_snapshot_are_dropped_and_reported() -> None:
     """A node may come back with a long log of an old term behind where the others were."""
     cluster = Cluster(3, SETTINGS, terms={"n3": [1] * 39}, current_term=1)
     cluster.elect("n2", drop=to("n3"))
-    fall_silent(cluster, "n3", leader="n2")
+    isolate_for_timeout(cluster, "n3", leader="n2")
     write(cluster, 20, leader="n2", drop="n3")
-    tend(cluster, "n2", drop="n3")
+    finish_compaction(cluster, "n2", drop="n3")
     for _ in range(4):
         cluster.heartbeat("n2")
     index = cluster.events_of("snapshot_installed", "n3")[0].snapshot_installed.index
-    truncated = [each.log_truncated for each in cluster.events_of("log_truncated", "n3")]
-    assert [(each.from_index, each.entries) for each in truncated] == [(index + 1, 39 - index)]
+    truncated = [event.log_truncated for event in cluster.events_of("log_truncated", "n3")]
+    assert [(event.from_index, event.entries) for event in truncated] == [(index + 1, 39 - index)]
     assert cluster.get_all("n3") == cluster.get_all("n2")
 
 
@@ -427,7 +430,7 @@ def test_a_snapshot_without_one_of_its_chunks_is_corrupt(number: int) -> None:
     cluster = Cluster(1, SETTINGS)
     cluster.elect("n1")
     write(cluster, 12)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     key = chunk_key(cluster.cores["n1"].replica.snapshots.index, number)
     cluster.disks["n1"].write([Erase("snapshot", key, key + b"\0")])
     with pytest.raises(CorruptStore):
@@ -438,15 +441,15 @@ def test_a_log_that_ends_before_its_snapshot_is_corrupt() -> None:
     cluster = Cluster(1, TRAILING)
     cluster.elect("n1")
     write(cluster, 12)
-    tend(cluster, "n1")
+    finish_compaction(cluster, "n1")
     index = cluster.cores["n1"].replica.snapshots.index
     cluster.disks["n1"].write([Erase("log", log_key(index), None)])
     with pytest.raises(CorruptStore, match=f"the snapshot is at {index}"):
         cluster.start("n1")
 
 
-def test_a_read_after_an_install_sees_what_the_log_no_longer_tells() -> None:
-    cluster = lagging()
+def test_a_read_after_an_install_sees_compacted_writes() -> None:
+    cluster = cluster_with_lagging_n3()
     for _ in range(3):
         cluster.heartbeat("n1")
     answer = cluster.answer("n3", get("k3", local=True))

@@ -1,7 +1,7 @@
-"""What can go wrong where ranges are divided and sleep: each with its cure and without.
+"""Anomalies of range splits and sleeping ranges, each with and without its safeguard.
 
-Every one has happened to CockroachDB or TiKV, whose issues are named. ``planted_sharded`` has the
-cores without the cure.
+Each has occurred in CockroachDB or TiKV, whose issues are cited. ``planted_sharded`` has the cores
+without the safeguards.
 """
 
 from collections.abc import Callable, Sequence
@@ -31,7 +31,9 @@ from tests.support.harness.raft_cluster import MS, SECOND, get
 from tests.support.harness.sharded_cluster import STILL, ShardedCluster, told
 
 
-def led(core_type: type[ShardedCore], settings: ShardedSettings = STILL) -> ShardedCluster:
+def cluster_with_leader(
+    core_type: type[ShardedCore], settings: ShardedSettings = STILL
+) -> ShardedCluster:
     """Return three nodes of which n1 leads, with q=1."""
     cluster = ShardedCluster(settings, core_type=core_type)
     cluster.elect("n1")
@@ -40,10 +42,10 @@ def led(core_type: type[ShardedCore], settings: ShardedSettings = STILL) -> Shar
     return cluster
 
 
-def divide_without_n3(cluster: ShardedCluster, kinds: Sequence[str]) -> None:
-    """Divide the keys at m. Only these kinds of messages come to n3, and of the new range only."""
-    cluster.hears = lambda node, each: (
-        node != "n3" or (each.group == "m" and each.message.WhichOneof("kind") in kinds)
+def split_without_n3(cluster: ShardedCluster, kinds: Sequence[str]) -> None:
+    """Split at m. n3 receives only messages of these kinds, and only for the new range."""
+    cluster.hears = lambda node, envelope: (
+        node != "n3" or (envelope.group == "m" and envelope.message.WhichOneof("kind") in kinds)
     )
     cluster.divide("n1", "m")
     cluster.settle()
@@ -54,16 +56,16 @@ def divide_without_n3(cluster: ShardedCluster, kinds: Sequence[str]) -> None:
 def test_m1_a_vote_in_a_new_group_outlives_a_late_split(
     core_type: type[ShardedCore], twice: bool
 ) -> None:
-    """CockroachDB issues 7600 and 16749: who votes twice makes two leaders."""
-    cluster = led(core_type)
-    divide_without_n3(cluster, ["request_vote"])
+    """CockroachDB issues 7600 and 16749: a double vote can elect two leaders."""
+    cluster = cluster_with_leader(core_type)
+    split_without_n3(cluster, ["request_vote"])
     term = cluster.group("n3", "m").core.replica.term
     assert cluster.group("n3", "m").core.replica.vote == "n1"
-    cluster.hears = lambda node, each: each.group == ""
+    cluster.hears = lambda node, envelope: envelope.group == ""
     cluster.heartbeat("n1")
     assert cluster.group("n3", "m").keys is not None, "n3 has applied the split"
     cluster.hears = lambda *_: True
-    cluster.pass_time(SECOND)  # what it has promised to a leader has ended
+    cluster.pass_time(SECOND)  # n3 no longer withholds its vote
     request = raft_pb2.RequestVote(campaign_term=term, last_log_index=99, last_log_term=term)
     message = sharded_pb2.ShardedMessage(life=1)
     message.groups.add(group="m", message=raft_pb2.RaftMessage(term=term, request_vote=request))
@@ -72,30 +74,30 @@ def test_m1_a_vote_in_a_new_group_outlives_a_late_split(
 
 
 @pytest.mark.parametrize(("core_type", "value"), [(ShardedCore, b"2"), (OverwritesNewer, b"1")])
-def test_m2_a_late_split_does_not_replace_what_a_snapshot_brought(
+def test_m2_a_late_split_does_not_overwrite_newer_snapshot_state(
     core_type: type[ShardedCore], value: bytes
 ) -> None:
     """TiKV issue 529, CockroachDB pull request 2944."""
-    cluster = led(core_type)
-    divide_without_n3(cluster, ["request_vote", "append_entries", "install_snapshot"])
+    cluster = cluster_with_leader(core_type)
+    split_without_n3(cluster, ["request_vote", "append_entries", "install_snapshot"])
     cluster.write("n1", "q", b"2", 2)
     cluster.heartbeat("n1")
     assert cluster.read("n3", "q", local=True) == [b"2"]
-    cluster.hears = lambda node, each: each.group == ""
+    cluster.hears = lambda node, envelope: envelope.group == ""
     cluster.heartbeat("n1")  # n3 applies the split
     assert cluster.read("n3", "q", local=True) == [value]
 
 
-@pytest.mark.parametrize(("core_type", "whole"), [(ShardedCore, True), (WritesHalfASplit, False)])
-def test_m3_a_split_is_on_the_disk_wholly_or_not_at_all(
-    core_type: type[ShardedCore], whole: bool
-) -> None:
+@pytest.mark.parametrize(("core_type", "atomic"), [(ShardedCore, True), (WritesHalfASplit, False)])
+def test_m3_a_split_is_persisted_atomically(core_type: type[ShardedCore], atomic: bool) -> None:
     """CockroachDB pull request 20939: a crash between the two writes leaves half of it."""
-    cluster = led(core_type, replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0))
+    cluster = cluster_with_leader(
+        core_type, replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0)
+    )
     cluster.divide("n1", "m")
     cluster.write("n1", "a", b"1", 2)
     cluster.run(SECOND)  # a snapshot of the smaller range takes the place of the log
-    if whole:
+    if atomic:
         cluster.start("n1")
         assert cluster.read("n1", "q", local=True) == [b"1"]
     else:
@@ -104,11 +106,11 @@ def test_m3_a_split_is_on_the_disk_wholly_or_not_at_all(
 
 
 @pytest.mark.parametrize(("core_type", "value"), [(ShardedCore, [b"2"]), (BelievesTheClient, [])])
-def test_m4_the_old_range_does_not_answer_for_a_key_that_it_has_no_more(
+def test_m4_the_old_range_does_not_serve_a_key_that_was_split_off(
     core_type: type[ShardedCore], value: list[bytes]
 ) -> None:
     """TiKV looks at the epoch of a request first: ``util.rs``, check_region_epoch."""
-    cluster = led(core_type)
+    cluster = cluster_with_leader(core_type)
     cluster.write("n1", "q", b"2", 2)
     cluster.divide("n1", "m")
     cluster.run(100 * MS)
@@ -116,11 +118,11 @@ def test_m4_the_old_range_does_not_answer_for_a_key_that_it_has_no_more(
 
 
 @pytest.mark.parametrize(("core_type", "lost"), [(ShardedCore, False), (ChecksTooEarly, True)])
-def test_m5_a_write_behind_a_split_in_the_log_does_not_go_to_the_old_range(
+def test_m5_a_write_logged_after_a_split_is_not_applied_to_the_old_range(
     core_type: type[ShardedCore], lost: bool
 ) -> None:
     """TiKV checks again when it applies: ``apply.rs``, exec_raft_cmd."""
-    cluster = led(core_type)
+    cluster = cluster_with_leader(core_type)
     leader = cluster.group("n1").core.leader
     assert leader is not None
     leader.append_extension(sharded_pb2.RangeCommand(at="m").SerializeToString())
@@ -129,16 +131,16 @@ def test_m5_a_write_behind_a_split_in_the_log_does_not_go_to_the_old_range(
     assert cluster.read("n1", "q") == [b"1"]
 
 
-class NewestWord(Leads):
-    """Believes of all keys what was said last."""
+class LatestHintOnly(Leads):
+    """Applies the most recent leader hint to all keys."""
 
     def beginning(self, first_key: str) -> Lead:
         self._all = [Lead("")]
         return self._all[0]
 
 
-def asked(session: Session, answers: Callable[[str], NotLeader]) -> list[str]:
-    """Return who is asked for q within 100 ms; an answer takes 1 ms."""
+def contacted_nodes(session: Session, answers: Callable[[str], NotLeader]) -> list[str]:
+    """Return the nodes that the client contacts for q within 100 ms; a response takes 1 ms."""
     now_ns, nodes = 0, []
     operation = PlannedOperation("c1", 1, None, OperationKind.GET, "q")
     step = session.begin(0, operation, index=1, phase=Phase.LOAD)
@@ -153,7 +155,7 @@ def asked(session: Session, answers: Callable[[str], NotLeader]) -> list[str]:
     return nodes
 
 
-def client(leads: Leads | None = None) -> Session:
+def make_session(leads: Leads | None = None) -> Session:
     session = Session(
         PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, ("n1", "n2", "n3"), SECOND
     )
@@ -161,84 +163,92 @@ def client(leads: Leads | None = None) -> Session:
     return session
 
 
-@pytest.mark.parametrize(("leads", "node"), [(Leads(), "n3"), (NewestWord(), "n2")])
+@pytest.mark.parametrize(("leads", "node"), [(Leads(), "n3"), (LatestHintOnly(), "n2")])
 def test_m6_a_client_does_not_replace_a_newer_range_by_an_older(leads: Leads, node: str) -> None:
     """TiKV issue 3868 is of this kind."""
-    session = client(leads)
+    session = make_session(leads)
     session._leads.beginning("m").node = "n3"
-    session._leads.beginning("").node = "n2"  # a late word from before the split
+    session._leads.beginning("").node = "n2"  # a delayed hint from before the split
     assert session._leads.of("q").node == node
 
 
-class Tireless(Session):
+class NoBackoffSession(Session):
     """Follows every hint at once."""
 
     def _hint_is_good(self, now_ns: int, node: str) -> bool:
         return True
 
 
-@pytest.mark.parametrize(("kind", "most"), [(Session, 20), (Tireless, 100)])
-def test_m7_a_client_that_is_sent_to_and_fro_takes_its_time(kind: type[Session], most: int) -> None:
+@pytest.mark.parametrize(("kind", "most"), [(Session, 20), (NoBackoffSession, 100)])
+def test_m7_a_client_backs_off_in_a_redirect_loop(kind: type[Session], most: int) -> None:
     """CockroachDB counts and backs off: ``dist_sender.go``."""
     home = PlannedClient("c1", "n1", Route.FOLLOW)
     session = kind(home, Family.LEADER, ("n1", "n2"), SECOND)
-    nodes = asked(session, lambda node: NotLeader("n2" if node == "n1" else "n1", 1))
+    nodes = contacted_nodes(session, lambda node: NotLeader("n2" if node == "n1" else "n1", 1))
     assert most / 2 < len(nodes) <= most
 
 
 @pytest.mark.parametrize("noticed", [True, False])
-def test_m8_a_leader_that_dies_while_its_range_sleeps_is_replaced_before_anybody_asks(
+def test_m8_the_crashed_leader_of_a_sleeping_range_is_replaced_without_a_request(
     noticed: bool, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """TiKV issue 14547; in CockroachDB the liveness of nodes wakes their ranges."""
     if not noticed:
-        monkeypatch.setattr(Peers, "fallen_silent", lambda *_: [])
-    cluster = led(ShardedCore, replace(STILL, sleep_after_ns=100 * MS))
+        monkeypatch.setattr(Peers, Peers.fallen_silent.__name__, lambda *_: [])
+    cluster = cluster_with_leader(ShardedCore, replace(STILL, sleep_after_ns=100 * MS))
     cluster.run(SECOND)
     assert all(cluster.group(node).asleep for node in cluster.names)
     cluster.run(2 * SECOND, without=frozenset(("n1",)))
-    leaders = [each for each in cluster.leads() if each != "n1"]
+    leaders = [member for member in cluster.leads() if member != "n1"]
     assert bool(leaders) is noticed
 
 
-@pytest.mark.parametrize("asks_first", [True, False])
-def test_m9_who_misses_the_word_to_sleep_deposes_nobody(asks_first: bool) -> None:
-    """CockroachDB issue 9372. With pre-votes the leader is woken, and no term is burnt."""
-    settings = replace(STILL, sleep_after_ns=100 * MS, pre_vote=asks_first, check_quorum=asks_first)
-    cluster = led(ShardedCore, settings)
+@pytest.mark.parametrize("pre_vote", [True, False])
+def test_m9_a_follower_that_misses_the_sleep_notice_does_not_depose_the_leader(
+    pre_vote: bool,
+) -> None:
+    """CockroachDB issue 9372. With pre-votes the leader is woken, and the term does not change."""
+    settings = replace(STILL, sleep_after_ns=100 * MS, pre_vote=pre_vote, check_quorum=pre_vote)
+    cluster = cluster_with_leader(ShardedCore, settings)
     term = cluster.term("n1")
     for _ in range(10):
-        cluster.heartbeat("n1", lambda each: each.to == "n3" and bool(each.message.sleeps))
+        cluster.heartbeat(
+            "n1", lambda envelope: envelope.to == "n3" and bool(envelope.message.sleeps)
+        )
     assert cluster.group("n1").asleep
     assert not cluster.group("n3").asleep
     cluster.run(2 * SECOND)
-    assert (cluster.term("n1") == term) is asks_first
+    assert (cluster.term("n1") == term) is pre_vote
 
 
 @pytest.mark.parametrize(("core_type", "stuck"), [(ShardedCore, False), (LeavesTheLease, True)])
-@pytest.mark.parametrize("cut", [False, True])
-def test_m10_who_leads_a_range_may_answer_for_it(
-    core_type: type[ShardedCore], stuck: bool, cut: bool
+@pytest.mark.parametrize("partitioned", [False, True])
+def test_m10_the_leader_of_a_range_can_serve_it(
+    core_type: type[ShardedCore], stuck: bool, partitioned: bool
 ) -> None:
     """CockroachDB's documentation, Replication Layer: a lease apart from leadership can be stuck.
 
-    n1 had the lease and led. Now another leads, and the link between the two is cut.
+    n1 had the lease and led. Now another leads, and the link between the two is down.
     """
-    cluster = led(core_type, replace(STILL, follower_reads=True))
+    cluster = cluster_with_leader(core_type, replace(STILL, follower_reads=True))
     cluster.run(2 * SECOND, without=frozenset(("n1",)))
     cluster.run(SECOND)
     [leader] = cluster.leads()
     assert leader != "n1"
-    asked = [cluster.submit(node, get("q"), timeout_ns=SECOND) for node in cluster.names]
-    cluster.settle(lambda each: cut and {each.sender, each.to} == {"n1", leader})
+    numbers = [cluster.submit(node, get("q"), timeout_ns=SECOND) for node in cluster.names]
+    cluster.settle(
+        lambda envelope: partitioned and {envelope.sender, envelope.to} == {"n1", leader}
+    )
     answered = [
-        each for each in asked if isinstance(cluster.replies.get(each), storage_pb2.GetResponse)
+        request_id
+        for request_id in numbers
+        if isinstance(cluster.replies.get(request_id), storage_pb2.GetResponse)
     ]
-    assert (not answered) is (stuck and cut)
+    assert (not answered) is (stuck and partitioned)
 
 
 @pytest.mark.parametrize(("core_type", "stale"), [(ShardedCore, False), (AppliesSplitsLate, True)])
-def test_m11_the_lease_of_an_old_range_does_not_cover_what_it_has_lost(
+def test_m11_the_lease_of_a_range_does_not_cover_keys_that_were_split_off(
     core_type: type[ShardedCore], stale: bool
 ) -> None:
     """TiKV: ``peer.rs``, should_renew_lease. Here a leader applies what it commits in one call."""
@@ -247,7 +257,7 @@ def test_m11_the_lease_of_an_old_range_does_not_cover_what_it_has_lost(
     cluster.start("n1")
     cluster.elect("n1")
     cluster.write("n1", "q", b"1", 1)
-    cluster.hears = lambda node, each: node != "n1" or each.group == ""
+    cluster.hears = lambda node, envelope: node != "n1" or envelope.group == ""
     cluster.divide("n1", "m")
     cluster.run(SECOND)
     [other] = cluster.leads("m")

@@ -1,4 +1,4 @@
-"""Many Raft groups on the same nodes: who has a key, how ranges are divided and put to sleep."""
+"""Sharded Raft: routing, splits, membership and sleeping ranges."""
 
 import tomllib
 from collections import Counter
@@ -38,17 +38,17 @@ STORM = ROOT / "scenarios/storm.toml"
 FAST_STORM = TESTS / "support/fast_storm.toml"
 
 
-def led(settings: ShardedSettings = STILL) -> ShardedCluster:
-    """Return a cluster in which everything has a leader."""
+def cluster_with_leaders(settings: ShardedSettings = STILL) -> ShardedCluster:
+    """Return a cluster in which every range has a leader."""
     cluster = ShardedCluster(settings)
     cluster.run(SECOND)
     return cluster
 
 
-def test_it_keeps_its_promises_whatever_befalls_it() -> None:
+def test_sharded_raft_meets_its_guarantees_under_random_faults() -> None:
     """Every invariant at every step, then linearizability, durability and convergence.
 
-    The gate draws other seeds.
+    CI draws other seeds.
     """
     raw = tomllib.loads(STORM.read_text())
     raw["cluster"]["leader"] = "sharded"
@@ -59,20 +59,20 @@ def test_it_keeps_its_promises_whatever_befalls_it() -> None:
 @pytest.mark.parametrize(
     "seed",
     [
-        # It had raised its term, and clients believed no older hint any more.
+        # The removed node had raised its term, so clients ignored valid leader hints.
         52001267,
-        # It stood still meanwhile, then slept on with its old data: nobody told it.
+        # The node was paused during its removal, then kept sleeping with stale data.
         52004883,
     ],
 )
-def test_a_node_that_was_removed_misleads_nobody(seed: int) -> None:
+def test_a_removed_node_does_not_mislead_clients(seed: int) -> None:
     raw = tomllib.loads(FAST_STORM.read_text())
     raw["cluster"]["leader"] = "sharded"
     assert run_seed(raw, "storm", seed, Family.LEADER).failure is None
 
 
-def test_no_range_relies_for_ever_on_a_node_that_has_left() -> None:
-    """Who restarted amid a change took the cluster for empty, and removed the first voter."""
+def test_no_range_depends_forever_on_a_removed_node() -> None:
+    """Regression: a node that restarted during a change saw no members and removed a voter."""
     raw = tomllib.loads(STORM.read_text())
     raw["cluster"]["leader"] = "sharded"
     assert run_seed(raw, "storm", 38, Family.LEADER).failure is None
@@ -88,23 +88,23 @@ def test_no_range_relies_for_ever_on_a_node_that_has_left() -> None:
         "split-under-load:never-divided",
     ],
 )
-def test_the_scenarios_show_what_they_are_about(name: str) -> None:
+def test_the_sharding_scenarios_meet_their_expectations(name: str) -> None:
     for result in scenario_seeds.leader(name, seed=1):
         assert result.verdict == "valid", f"{result.words}: {result.observed}"
 
 
-def test_real_nodes_are_not_judged_by_a_speed_that_is_simulated() -> None:
+def test_real_runs_skip_expectations_about_simulated_speed() -> None:
     simulated = load_scenario("one-leader-is-full:3-nodes", []).plan
     real = simulated.on_real_nodes()
-    assert {each.check for each in real.expectations} == {"linearizability"}
+    assert {expectation.check for expectation in real.expectations} == {"linearizability"}
     assert len(real.expectations) < len(simulated.expectations)
     assert "compare no designs" in real.remark
     other = load_scenario("steady", []).plan
     assert other.on_real_nodes() is other
 
 
-def test_a_range_is_divided_without_losing_anything() -> None:
-    cluster = led()
+def test_a_split_loses_no_data() -> None:
+    cluster = cluster_with_leaders()
     [leader] = cluster.leads()
     for number, key in enumerate(("a", "m", "z"), 1):
         cluster.write(leader, key, key.encode(), number)
@@ -113,7 +113,7 @@ def test_a_range_is_divided_without_losing_anything() -> None:
     assert cluster.leads("m") == [leader]
     assert [cluster.read(leader, key) for key in "amz"] == [[b"a"], [b"m"], [b"z"]]
     for node in cluster.names:
-        assert [each.key for each in cluster.cores[node].contents()] == ["a", "m", "z"]
+        assert [item.key for item in cluster.cores[node].contents()] == ["a", "m", "z"]
         assert cluster.read(node, "z", local=True) == [b"z"]
 
 
@@ -126,35 +126,35 @@ def transfer(*keys: str, sequence: int = 10) -> storage_pb2.TransactRequest:
     return request
 
 
-def test_a_transaction_that_is_sent_again_after_a_split_gets_its_answer() -> None:
+def test_a_transaction_retried_after_a_split_gets_its_original_result() -> None:
     """It has taken effect, and does so once."""
-    cluster = led()
+    cluster = cluster_with_leaders()
     [leader] = cluster.leads()
-    done = cluster.answer(leader, transfer("b", "a"))
+    first_result = cluster.answer(leader, transfer("b", "a"))
     cluster.divide(leader, "b")
     cluster.run(SECOND)
     number = cluster.submit(leader, transfer("b", "a"))
     cluster.run(SECOND)
-    again = cluster.replies[number]
-    assert isinstance(done, storage_pb2.TransactResponse)
-    assert isinstance(again, storage_pb2.TransactResponse)
-    assert again.served.log_index == done.served.log_index
+    retry_result = cluster.replies[number]
+    assert isinstance(first_result, storage_pb2.TransactResponse)
+    assert isinstance(retry_result, storage_pb2.TransactResponse)
+    assert retry_result.served.log_index == first_result.served.log_index
 
 
-def test_who_was_asked_for_a_vote_before_it_applied_the_split_votes_again_after_it() -> None:
-    """It has heard no leader of the new range, whom it would have to protect."""
+def test_a_node_asked_for_a_vote_before_it_applied_the_split_can_vote_afterwards() -> None:
+    """It has had no contact with a leader of the new range, so it does not withhold its vote."""
     cluster = ShardedCluster(size=2)
     cluster.elect("n1")
-    cluster.hears = lambda node, each: (
+    cluster.hears = lambda node, envelope: (
         node == "n1"
-        or bool(each.message.append_entries.entries)  # not yet that it is committed
-        or each.message.request_vote.pre_vote
+        or bool(envelope.message.append_entries.entries)  # not yet that it is committed
+        or envelope.message.request_vote.pre_vote
     )
     cluster.divide("n1", "m")
     cluster.run(10 * MS)
     assert cluster.group("n2", "m").keys is None
     assert not cluster.leads("m")
-    cluster.hears = lambda node, each: node == "n1" or each.group == ""
+    cluster.hears = lambda node, envelope: node == "n1" or envelope.group == ""
     cluster.run(100 * MS)
     assert cluster.group("n2", "m").keys is not None
     cluster.hears = lambda *_: True
@@ -162,29 +162,31 @@ def test_who_was_asked_for_a_vote_before_it_applied_the_split_votes_again_after_
     assert cluster.leads("m") == ["n1"]
 
 
-def test_a_late_split_within_a_snapshot_of_the_new_range_does_not_end_that() -> None:
-    """What had come of the snapshot is gone, since the split brings a state of its own."""
+def test_a_late_split_during_a_snapshot_transfer_does_not_stall_the_new_range() -> None:
+    """The partial snapshot is discarded, because the split provides the state."""
     settings = replace(
         STILL, snapshot_entries=5, snapshot_trailing_entries=0, snapshot_chunk_bytes=1
     )
     cluster = ShardedCluster(settings)
     cluster.elect("n1")
-    cluster.hears = lambda node, each: node != "n3"
+    cluster.hears = lambda node, envelope: node != "n3"
     cluster.divide("n1", "m")
     cluster.run(SECOND)
     for number in range(1, 21):
         cluster.write("n1", f"q{number}", b"%d" % number, number)
     cluster.run(SECOND)
 
-    def first_chunks_only(node: str, each: sharded_pb2.GroupMessage) -> bool:
-        return node != "n3" or (each.group == "m" and each.message.install_snapshot.position < 4)
+    def first_chunks_only(node: str, envelope: sharded_pb2.GroupMessage) -> bool:
+        return node != "n3" or (
+            envelope.group == "m" and envelope.message.install_snapshot.position < 4
+        )
 
     cluster.hears = first_chunks_only
     cluster.run(SECOND)
     incoming = cluster.group("n3", "m").core.replica.snapshots.incoming
     assert incoming is not None
     assert len(incoming.chunks) == 3
-    cluster.hears = lambda node, each: each.group == ""
+    cluster.hears = lambda node, envelope: envelope.group == ""
     cluster.run(100 * MS)
     assert cluster.group("n3", "m").core.replica.snapshots.incoming is None
     cluster.hears = lambda *_: True
@@ -192,8 +194,8 @@ def test_a_late_split_within_a_snapshot_of_the_new_range_does_not_end_that() -> 
     assert cluster.read("n3", "q20", local=True) == [b"20"]
 
 
-def test_ranges_outlive_the_setting_that_made_them() -> None:
-    cluster = led(replace(STILL, split_at="m"))
+def test_stored_ranges_take_precedence_over_split_at() -> None:
+    cluster = cluster_with_leaders(replace(STILL, split_at="m"))
     cluster.write(cluster.leads()[0], "a", b"1", 1)
     cluster.write(cluster.leads("m")[0], "q", b"1", 1)
     cluster.settings = replace(STILL, split_at="c,t")
@@ -204,8 +206,8 @@ def test_ranges_outlive_the_setting_that_made_them() -> None:
     assert cluster.read(cluster.leads("m")[0], "q") == [b"1"]
 
 
-def test_a_write_that_is_sent_again_after_a_split_takes_effect_once() -> None:
-    cluster = led()
+def test_a_write_retried_after_a_split_takes_effect_once() -> None:
+    cluster = cluster_with_leaders()
     [leader] = cluster.leads()
     cluster.write(leader, "q", b"1", 7)
     cluster.write(leader, "r", b"other", 8)
@@ -216,8 +218,8 @@ def test_a_write_that_is_sent_again_after_a_split_takes_effect_once() -> None:
     assert cluster.read(leader, "q") == [b"2"]
 
 
-def test_who_does_not_lead_a_key_names_the_leader_and_the_first_key_of_its_range() -> None:
-    cluster = led(ShardedSettings(split_at="g, t", split_rate=0, balance_ns=0))
+def test_a_redirect_names_the_leader_and_the_first_key_of_the_range() -> None:
+    cluster = cluster_with_leaders(ShardedSettings(split_at="g, t", split_rate=0, balance_ns=0))
     for key, first in (("a", ""), ("g", "g"), ("s", "g"), ("x", "t")):
         [leader] = cluster.leads(first)
         other = next(node for node in cluster.names if node != leader)
@@ -226,8 +228,8 @@ def test_who_does_not_lead_a_key_names_the_leader_and_the_first_key_of_its_range
         assert (refusal.leader, refusal.first_key) == (leader, first)
 
 
-def test_a_busy_range_is_divided_where_the_load_is() -> None:
-    cluster = led(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
+def test_a_busy_range_is_split_at_the_median_of_its_load() -> None:
+    cluster = cluster_with_leaders(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
     for number in range(1, 40):
         [leader] = cluster.leads()
         cluster.write(leader, f"k{number % 10}", b"v", number)
@@ -238,8 +240,8 @@ def test_a_busy_range_is_divided_where_the_load_is() -> None:
     assert names in (["", "k4"], ["", "k5"], ["", "k6"])
 
 
-def test_a_range_with_one_hot_key_stays_whole() -> None:
-    cluster = led(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
+def test_a_range_with_one_hot_key_is_not_split() -> None:
+    cluster = cluster_with_leaders(ShardedSettings(split_rate=20, count_ns=200 * MS, balance_ns=0))
     [leader] = cluster.leads()
     for number in range(1, 80):
         cluster.write(leader, "hot", b"v", number)
@@ -247,16 +249,18 @@ def test_a_range_with_one_hot_key_stays_whole() -> None:
     assert len(cluster.cores[leader].groups) == 1
 
 
-def test_leaders_are_spread() -> None:
+def test_leaders_are_balanced_across_nodes() -> None:
     settings = ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=100 * MS)
-    cluster = led(settings)
+    cluster = cluster_with_leaders(settings)
     cluster.run(SECOND)
     leaders = [cluster.leads(name)[0] for name in settings.first_keys]
     assert sorted(map(leaders.count, cluster.names)) == [2, 2, 2]
 
 
-def test_a_node_hands_over_all_that_it_leads() -> None:
-    cluster = led(ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=0))
+def test_a_node_transfers_the_leadership_of_all_its_ranges() -> None:
+    cluster = cluster_with_leaders(
+        ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=0)
+    )
     [leader] = cluster.leads()
     command = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
     number = cluster.submit(leader, command)
@@ -265,37 +269,41 @@ def test_a_node_hands_over_all_that_it_leads() -> None:
     assert leader not in [cluster.leads(name)[0] for name in ("", "b", "c", "d", "e", "f")]
 
 
-def test_a_node_says_how_many_ranges_it_has_handed_over_where_some_had_to_stay() -> None:
-    """Not all of them are held by the node that is to lead. The others have moved all the same."""
-    cluster = led(ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=0, replicas=2))
+def test_a_partial_transfer_reports_how_many_ranges_moved() -> None:
+    """The target is not a replica of every range; the ranges that it has still move."""
+    cluster = cluster_with_leaders(
+        ShardedSettings(split_at="b,c,d,e,f", split_rate=0, balance_ns=0, replicas=2)
+    )
     cluster.run(3 * SECOND)
 
     def led_with(node: str, other: str) -> list[bool]:
         """Return for each range that ``node`` leads whether ``other`` holds it too."""
-        led = cluster.cores[node].groups.led
-        return [other in group.core.replica.configuration.voters for group in led]
+        groups = cluster.cores[node].groups.led
+        return [other in group.core.replica.configuration.voters for group in groups]
 
-    giver, taker = next(
+    source, target = next(
         pair for pair in permutations(cluster.names, 2) if {*led_with(*pair)} == {True, False}
     )
-    both = led_with(giver, taker)
-    transfer = control_pb2.TransferLeadership(to=taker)
-    number = cluster.submit(giver, control_pb2.CommandRequest(transfer_leadership=transfer))
+    both = led_with(source, target)
+    transfer = control_pb2.TransferLeadership(to=target)
+    number = cluster.submit(source, control_pb2.CommandRequest(transfer_leadership=transfer))
     cluster.run(SECOND)
     result = cluster.replies[number]
     assert isinstance(result, control_pb2.CommandResponse), result
-    assert result.words == f"{giver} has handed over {sum(both)} of {len(both)} ranges"
-    assert not any(led_with(giver, taker))
+    assert (
+        result.words == f"{source} transferred the leadership of {sum(both)} of {len(both)} ranges"
+    )
+    assert not any(led_with(source, target))
 
 
-def members(cluster: ShardedCluster, node: str) -> set[frozenset[str]]:
+def voter_sets(cluster: ShardedCluster, node: str) -> set[frozenset[str]]:
     """Return the voters of all ranges that ``node`` has: one set if they agree."""
     groups = cluster.cores[node].groups
     return {frozenset(group.core.replica.configuration.all_voters) for group in groups}
 
 
-def changed(cluster: ShardedCluster, command: control_pb2.CommandRequest) -> str:
-    """Give a command to the leader of the first range; return what it says."""
+def run_command(cluster: ShardedCluster, command: control_pb2.CommandRequest) -> str:
+    """Submit a command to the leader of the first range; return the response text."""
     number = cluster.submit(cluster.leads()[0], command)
     cluster.run(2 * SECOND)
     result = cluster.replies[number]
@@ -313,27 +321,27 @@ def test_a_node_joins_every_range_and_another_one_leaves_them_all() -> None:
     cluster.run(SECOND)
 
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
-    assert changed(cluster, add) == "n4 is a voter"
-    assert members(cluster, "n4") == {frozenset(("n1", "n2", "n3", "n4"))}
+    assert run_command(cluster, add) == "n4 is a voter"
+    assert voter_sets(cluster, "n4") == {frozenset(("n1", "n2", "n3", "n4"))}
     assert cluster.read("n4", "q", local=True) == [b"1"]
 
     leader = cluster.leads("m")[0]
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=leader))
-    assert "no longer a member" in changed(cluster, remove)
+    assert "no longer a member" in run_command(cluster, remove)
     others = [node for node in cluster.names if node != leader]
-    assert all(members(cluster, node) == {frozenset(others)} for node in others)
+    assert all(voter_sets(cluster, node) == {frozenset(others)} for node in others)
     assert leader not in [*cluster.leads(), *cluster.leads("m")]
 
 
-def test_no_node_goes_while_a_range_without_the_new_one_relies_on_it() -> None:
+def test_a_node_is_not_removed_while_an_under_replicated_range_needs_it() -> None:
     """With two of its three copies left, the range would wait for the dead one for ever."""
     cluster = ShardedCluster(replace(STILL, split_at="m"), spares=1)
     cluster.run(SECOND)
     leader = cluster.leads()[0]
-    gone, stays = (node for node in cluster.names[:3] if node != leader)
-    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=gone))
-    changed(cluster, remove)
-    cluster.hears = lambda node, each: node != "n4" or each.group != "m"
+    removed, stays = (node for node in cluster.names[:3] if node != leader)
+    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
+    run_command(cluster, remove)
+    cluster.hears = lambda node, envelope: node != "n4" or envelope.group != "m"
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node="n4"))
     number = cluster.submit(leader, add, timeout_ns=SECOND)
     cluster.run(2 * SECOND)
@@ -342,16 +350,16 @@ def test_no_node_goes_while_a_range_without_the_new_one_relies_on_it() -> None:
     assert isinstance(cluster.answer(leader, remove), Overloaded)
     cluster.hears = lambda *_: True
     cluster.run(SECOND)
-    assert "no longer a member" in changed(cluster, remove)
+    assert "no longer a member" in run_command(cluster, remove)
 
 
-def test_who_restarts_amid_a_change_does_not_take_the_cluster_for_empty() -> None:
-    """It knows no members then, and led no range, or removed the first voter that it saw."""
+def test_a_node_that_restarts_during_a_change_does_not_assume_an_empty_cluster() -> None:
+    """Its membership is unknown at that point, which must not trigger the removal of a voter."""
     cluster = ShardedCluster(replace(STILL, split_at="m"))
     cluster.run(SECOND)
     [leader] = cluster.leads()
     others = [node for node in cluster.names if node != leader]
-    cluster.hears = lambda node, each: node != leader or each.group != ""
+    cluster.hears = lambda node, envelope: node != leader or envelope.group != ""
     remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=others[0]))
     cluster.submit(leader, remove)
     cluster.run(100 * MS)
@@ -363,53 +371,55 @@ def test_who_restarts_amid_a_change_does_not_take_the_cluster_for_empty() -> Non
     assert cluster.group(leads, "m").core.replica.configuration == Configuration(cluster.names)
 
 
-def test_a_node_that_was_removed_while_it_was_down_disturbs_nobody() -> None:
+def test_a_node_removed_while_down_does_not_disrupt_the_cluster() -> None:
     """Raft alone cannot prevent it without check-quorum: the node asks for votes for ever."""
     settings = replace(STILL, split_at="b,c", pre_vote=False, check_quorum=False)
     cluster = ShardedCluster(settings, size=5)
     cluster.run(SECOND)
-    gone = next(node for node in cluster.names if node not in cluster.leads())
-    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=gone))
+    removed = next(node for node in cluster.names if node not in cluster.leads())
+    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
     cluster.submit(cluster.leads()[0], remove)
-    cluster.run(2 * SECOND, without=frozenset((gone,)))
-    cluster.start(gone)
+    cluster.run(2 * SECOND, without=frozenset((removed,)))
+    cluster.start(removed)
     cluster.run(SECOND)
     terms = [cluster.term(node) for node in cluster.names]
     cluster.run(2 * SECOND)
     assert [cluster.term(node) for node in cluster.names] == terms
-    assert not cluster.cores[gone].groups.awake
+    assert not cluster.cores[removed].groups.awake
 
 
-def test_a_node_that_has_left_is_forgotten_by_those_that_had_a_range_with_it() -> None:
+def test_a_removed_node_is_no_longer_monitored() -> None:
     cluster = ShardedCluster(replace(STILL, split_at="b,c,d,e,f,g", replicas=3), size=5)
     cluster.run(3 * SECOND)
-    had = {
+    former_leaders = {
         (node, group.core.known_leader)
         for node in cluster.names
         for group in cluster.cores[node].groups
         if not group.holds
     }
-    gone = next(leader for node, leader in sorted(had) if leader not in ("", *cluster.leads()))
-    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=gone))
+    removed = next(
+        leader for node, leader in sorted(former_leaders) if leader not in ("", *cluster.leads())
+    )
+    remove = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node=removed))
     cluster.submit(cluster.leads()[0], remove)
     cluster.run(3 * SECOND)
-    cluster.run(3 * SECOND, without=frozenset((gone,)))
-    left = [node for node in cluster.names if node != gone]
-    for node in left:
-        known = sorted(each.node for each in cluster.cores[node].status().peers)
-        assert known == [each for each in left if each != node], node
+    cluster.run(3 * SECOND, without=frozenset((removed,)))
+    remaining = [node for node in cluster.names if node != removed]
+    for node in remaining:
+        known = sorted(peer.node for peer in cluster.cores[node].status().peers)
+        assert known == [member for member in remaining if member != node], node
 
 
-def test_a_learner_that_missed_its_removal_notices_that_nobody_tells_it_anything() -> None:
+def test_a_learner_that_missed_its_removal_detects_it_by_timeout() -> None:
     cluster = ShardedCluster(replace(STILL, split_at="m", replicas=3), size=4)
     cluster.run(3 * SECOND)
     [leader] = cluster.leads("m")
     voters = cluster.group(leader, "m").core.replica.configuration.voters
     learner = next(node for node in cluster.names if node not in voters)
 
-    def until_it_learns(node: str, each: sharded_pb2.GroupMessage) -> bool:
+    def until_it_learns(node: str, envelope: sharded_pb2.GroupMessage) -> bool:
         learners = cluster.group(learner, "m").core.replica.configuration.learners
-        return node != learner or each.group != "m" or learner not in learners
+        return node != learner or envelope.group != "m" or learner not in learners
 
     cluster.hears = until_it_learns
     add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=learner))
@@ -421,7 +431,7 @@ def test_a_learner_that_missed_its_removal_notices_that_nobody_tells_it_anything
     assert not cluster.group(learner, "m").holds
 
 
-def test_members_are_followed_one_step_at_a_time() -> None:
+def test_placement_changes_one_step_at_a_time() -> None:
     target = Configuration(("n1", "n3", "n4"), learners=("n5",))
     now, kinds = Configuration(("n1", "n2", "n3")), []
     while (command := step(now, target)) is not None:
@@ -433,19 +443,19 @@ def test_members_are_followed_one_step_at_a_time() -> None:
     assert set(now.members) == set(target.members)
 
 
-def test_quiet_ranges_sleep_and_nodes_say_only_that_they_live() -> None:
-    cluster = led(ShardedSettings(split_at="b,c,d", split_rate=0, balance_ns=0))
+def test_idle_ranges_sleep_and_only_node_heartbeats_are_sent() -> None:
+    cluster = cluster_with_leaders(ShardedSettings(split_at="b,c,d", split_rate=0, balance_ns=0))
     cluster.run(SECOND)
     assert all(group.asleep for core in cluster.cores.values() for group in core.groups)
     cluster.delivered.clear()
     cluster.run(SECOND)
-    assert not any(each.message.groups for each in cluster.delivered)
+    assert not any(envelope.message.groups for envelope in cluster.delivered)
     assert 0 < len(cluster.delivered) <= 6 * 20  # pairs of nodes, heartbeats in a second
 
 
-def test_whoever_asks_for_a_sleeping_range_is_answered_at_once() -> None:
-    cluster = led()
-    cluster = led(ShardedSettings(split_rate=0, balance_ns=0))
+def test_a_sleeping_range_serves_a_request_immediately() -> None:
+    cluster = cluster_with_leaders()
+    cluster = cluster_with_leaders(ShardedSettings(split_rate=0, balance_ns=0))
     cluster.run(SECOND)
     [leader] = cluster.leads()
     term = cluster.term(leader)
@@ -457,7 +467,7 @@ def test_whoever_asks_for_a_sleeping_range_is_answered_at_once() -> None:
     assert cluster.term(leader) == term
 
 
-def test_what_groups_do_in_one_turn_is_one_write_and_one_message_per_node() -> None:
+def test_a_turn_is_batched_into_one_write_and_one_message_per_node() -> None:
     """What a group sends before it writes does not wait for the write of another one."""
     message = raft_pb2.RaftMessage(term=1)
     turns = [
@@ -466,22 +476,22 @@ def test_what_groups_do_in_one_turn_is_one_write_and_one_message_per_node() -> N
         ("c", [Send("n2", message), Send("n3", message)]),
     ]
     effects = join(turns, 7, {})
-    kinds = [type(each).__name__ for each in effects]
+    kinds = [type(effect).__name__ for effect in effects]
     assert kinds == ["Send", "Send", "Persist", "Reply", "Send"]
-    assert [each.group for each in effects[0].message.groups] == ["a", "c"]
+    assert [envelope.group for envelope in effects[0].message.groups] == ["a", "c"]
     assert len(effects[2].writes) == 2
 
 
 @pytest.mark.parametrize("names", [("", "a", "ab", "b"), ("é", "\x00", "z" * 300)])
-def test_groups_share_a_store_and_do_not_meet(names: tuple[str, ...]) -> None:
+def test_groups_share_a_store_without_overlapping_keys(names: tuple[str, ...]) -> None:
     disk = Written()
     for name in names:
         for write in shared(name, [Put("log", b"%d" % len(name), name.encode())]):
             disk.put(write)
-    found = parts(disk)
-    assert set(found) == set(names)
+    states = parts(disk)
+    assert set(states) == set(names)
     for name in names:
-        assert [*found[name].scan("log")] == [(b"%d" % len(name), name.encode())]
+        assert [*states[name].scan("log")] == [(b"%d" % len(name), name.encode())]
         [everything] = shared(name, [Erase("log", b"", None)])
         within = [
             key for key, _ in disk.scan("groups-log") if everything.start <= key < everything.end
@@ -489,28 +499,28 @@ def test_groups_share_a_store_and_do_not_meet(names: tuple[str, ...]) -> None:
         assert len(within) == 1
 
 
-def test_settings_that_do_not_fit_are_told_at_once() -> None:
+def test_all_invalid_settings_are_reported_together() -> None:
     settings = ShardedSettings(split_at="b,c", ranges_max=2, priority="n1", split_rate=-1)
     problems = "\n".join(settings.problems(3))
     assert "split_rate" in problems
-    assert "split_at makes 3 ranges" in problems
-    assert "each node leads some ranges" in problems
+    assert "split_at creates 3 ranges" in problems
+    assert "every node leads some ranges" in problems
 
 
-def test_a_sleep_word_names_the_state_that_it_is_about() -> None:
-    cluster = led()
+def test_a_sleep_notice_applies_only_to_the_state_it_names() -> None:
+    cluster = cluster_with_leaders()
     [leader] = cluster.leads()
     follower = next(node for node in cluster.names if node != leader)
     group = cluster.group(follower)
-    word = cluster.group(leader).sleep_word()
-    assert group.may_sleep(leader, word)
-    late = sharded_pb2.Sleep(group="", term=word.term, commit_index=word.commit_index + 1)
+    notice = cluster.group(leader).sleep_word()
+    assert group.may_sleep(leader, notice)
+    late = sharded_pb2.Sleep(group="", term=notice.term, commit_index=notice.commit_index + 1)
     assert not group.may_sleep(leader, late)
-    assert not group.may_sleep("n9", word)
+    assert not group.may_sleep("n9", notice)
 
 
-def test_who_is_no_member_of_a_new_range_does_not_stand_for_election_in_it() -> None:
-    """A leader that leaves may divide its range before it steps down (dissertation §4.2.2)."""
+def test_a_non_member_does_not_start_an_election_in_a_new_range() -> None:
+    """A leader that leaves may split its range before it steps down (dissertation §4.2.2)."""
     core = RaftCore(Membership("n1", ("n2", "n3")), RaftSettings(), Random(1))
     now = Instant(0, 0)
     core.start(now, Written())
@@ -519,22 +529,20 @@ def test_who_is_no_member_of_a_new_range_does_not_stand_for_election_in_it() -> 
     assert core.wake_at() is None
 
 
-def test_each_node_can_tell_who_is_to_hold_a_range() -> None:
+def test_placement_is_balanced_and_stable_when_a_node_leaves() -> None:
     nodes = Configuration(tuple(f"n{number}" for number in range(1, 8)))
     fewer = Configuration(nodes.voters[:-1])
     names = [f"k{number:04d}" for number in range(200)]
-    held = Counter(node for name in names for node in owners(name, nodes, 3).voters)
-    assert sum(held.values()) == 600
-    assert min(held.values()) > 60
+    replica_counts = Counter(node for name in names for node in owners(name, nodes, 3).voters)
+    assert sum(replica_counts.values()) == 600
+    assert min(replica_counts.values()) > 60
     for name in names:
         before, after = owners(name, nodes, 3).voters, owners(name, fewer, 3).voters
         assert before == after or "n7" in before, "only the ranges of the node that left move"
-    assert owners("", nodes, 3) == nodes, (
-        "each node has the first range: it says who the others are"
-    )
+    assert owners("", nodes, 3) == nodes, "each node has the first range: it lists the members"
 
 
-def test_ranges_are_held_by_as_many_nodes_as_they_should_be() -> None:
+def test_ranges_have_the_configured_number_of_replicas() -> None:
     cluster = ShardedCluster(replace(STILL, replicas=3, split_at="d,m"), size=5)
     cluster.run(3 * SECOND)
     for name in ("d", "m"):
@@ -546,13 +554,13 @@ def test_ranges_are_held_by_as_many_nodes_as_they_should_be() -> None:
         holders = [
             node
             for node in cluster.names
-            if name in [each.key for each in cluster.cores[node].contents()]
+            if name in [item.key for item in cluster.cores[node].contents()]
         ]
         assert sorted(voters) == holders
         for node in cluster.names:
-            asked, seen = node, []
-            while isinstance(answer := cluster.answer(asked, get(name)), NotLeader):
-                assert answer.leader not in seen, "nobody is sent round"
+            contacted, seen = node, []
+            while isinstance(answer := cluster.answer(contacted, get(name)), NotLeader):
+                assert answer.leader not in seen, "redirects must not loop"
                 seen.append(answer.leader)
-                asked = answer.leader
-            assert asked == leader
+                contacted = answer.leader
+            assert contacted == leader

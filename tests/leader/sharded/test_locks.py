@@ -1,4 +1,4 @@
-"""A range is divided between the locks of a reader and the answer that tells of them."""
+"""A range is split after a reader has locked keys, but before the response is sent."""
 
 from pathlib import Path
 
@@ -12,7 +12,7 @@ from replication.v1 import storage_pb2
 
 
 def test_each_half_answers_for_its_own_keys_alone() -> None:
-    """One named the other's key too, without its value: the reader took that key for empty."""
+    """Regression: a half reported the other's key without a value, so it was read as empty."""
     versions = {key: storage_pb2.Version(value=key.encode()) for key in "ab"}
     step = step_of(("", 1, 7), Transaction.STEP_PREPARE, [Lock(key=key) for key in "ab"])
     step.request.reads.extend("ab")
@@ -21,16 +21,18 @@ def test_each_half_answers_for_its_own_keys_alone() -> None:
     for key in "ab":
         half = Transactions()
         half.prepared = whole.within({key})
-        again = step_of(("", 1, 7), Transaction.STEP_PREPARE, [Lock(key=key)])
-        again.request.CopyFrom(step.request)
-        half.prepare(9, again, {key}, {key: versions[key]})
+        repeated = step_of(("", 1, 7), Transaction.STEP_PREPARE, [Lock(key=key)])
+        repeated.request.CopyFrom(step.request)
+        half.prepare(9, repeated, {key}, {key: versions[key]})
         (answer,) = half.take_answers()
         assert [*answer.locks] == [Lock(key=key, index=5)]
-        assert [each.key for each in answer.reads] == [key]
+        assert [item.key for item in answer.reads] == [key]
 
 
-def test_the_seed_that_found_it(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_fuzzer_seed_that_found_the_bug_passes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
     command = "fuzz transfers --side leader --leader sharded --seeds 98400258 --workers 1"
-    done = CliRunner().invoke(main, command.split())
-    assert done.exit_code == 0, done.output[:500]
+    result = CliRunner().invoke(main, command.split())
+    assert result.exit_code == 0, result.output[:500]

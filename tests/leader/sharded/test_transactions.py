@@ -1,4 +1,4 @@
-"""Transactions over several ranges: each step lost, late or followed by a death."""
+"""Cross-range transactions when a step is lost, delayed or followed by a crash."""
 
 from dataclasses import replace
 
@@ -28,7 +28,7 @@ class Accounts(ShardedCluster):
         for number, key in enumerate(("a", "n", "u"), 1):
             self.write(self.leads(key_range(key))[0], key, b"1", number)
 
-    def ask(
+    def transact(
         self, node: NodeId, body: storage_pb2.TransactRequest, for_ns: int = 500 * MS
     ) -> Response | OperationError | None:
         """Return the answer of ``node``, None if there is none by then."""
@@ -38,21 +38,21 @@ class Accounts(ShardedCluster):
 
     def values(self, node: NodeId = "n1") -> list[bytes]:
         """Return what a transaction reads of the three keys."""
-        answer = self.ask(node, storage_pb2.TransactRequest(reads=["u", "a", "n"]))
+        answer = self.transact(node, storage_pb2.TransactRequest(reads=["u", "a", "n"]))
         assert isinstance(answer, storage_pb2.TransactResponse), answer
-        return [each.versions[0].value for each in answer.reads]
+        return [item.versions[0].value for item in answer.reads]
 
-    def at_rest(self) -> bool:
-        """Whether nobody has a lock or a decision any more."""
+    def is_idle(self) -> bool:
+        """Whether no node has a lock or a pending decision."""
         groups = [group for core in self.cores.values() for group in core.groups]
         return not any(group.machine.transactions for group in groups)
 
 
 def key_range(key: str) -> str:
-    return max(each for each in ("", "m", "t") if each <= key)
+    return max(first_key for first_key in ("", "m", "t") if first_key <= key)
 
 
-def change(
+def update_all(
     value: bytes, sequence: int = 10, expected: bytes = b"1", client: str = "c"
 ) -> storage_pb2.TransactRequest:
     """Return a change of all three keys, if they still hold what is expected."""
@@ -66,66 +66,68 @@ def change(
 
 def test_all_ranges_change_or_none() -> None:
     cluster = Accounts()
-    assert isinstance(cluster.ask("n1", change(b"2")), storage_pb2.TransactResponse)
+    assert isinstance(cluster.transact("n1", update_all(b"2")), storage_pb2.TransactResponse)
     assert cluster.values() == [b"2"] * 3
-    refused = cluster.ask("n1", change(b"3", sequence=20))
+    refused = cluster.transact("n1", update_all(b"3", sequence=20))
     assert isinstance(refused, Conflict)
     assert cluster.values() == [b"2"] * 3
-    assert cluster.at_rest()
+    assert cluster.is_idle()
 
 
-def test_whoever_meets_a_lock_waits_for_what_was_decided() -> None:
+def test_a_request_that_hits_a_lock_waits_for_the_decision() -> None:
     cluster = Accounts()
     cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
-    asked = cluster.submit("n1", change(b"2"))
+    request_id = cluster.submit("n1", update_all(b"2"))
     cluster.run(20 * MS)
     read, write = cluster.submit("n2", get("u")), cluster.submit("n2", put("u", b"3", "d"))
     cluster.run(100 * MS)
-    assert not {asked, read, write} & cluster.replies.keys()
+    assert not {request_id, read, write} & cluster.replies.keys()
     assert cluster.read("n2", "u", local=True) == [b"1"]
     cluster.hears_step = lambda *_: True
     cluster.run(500 * MS)
-    assert isinstance(cluster.replies[asked], storage_pb2.TransactResponse)
+    assert isinstance(cluster.replies[request_id], storage_pb2.TransactResponse)
     assert told(cluster.replies[read]) in ([b"2"], [b"3"])
     assert cluster.values() == [b"3", b"2", b"2"]
 
 
-def test_a_coordinator_that_dies_before_it_decides_leaves_no_locks() -> None:
+def test_a_coordinator_that_crashes_before_deciding_leaves_no_locks() -> None:
     cluster = Accounts()
     cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
-    assert cluster.ask("n1", change(b"2")) is None
-    assert not cluster.at_rest()
+    assert cluster.transact("n1", update_all(b"2")) is None
+    assert not cluster.is_idle()
     cluster.hears_step = lambda *_: True
     cluster.run(3 * SECOND, without=frozenset(["n1"]))
     assert cluster.values(cluster.leads("")[-1]) == [b"1"] * 3
 
 
-def test_a_decision_outlives_who_made_it() -> None:
-    """Nobody else has heard of it when he dies, but it is in the log."""
+def test_a_decision_survives_the_crash_of_its_coordinator() -> None:
+    """No participant has received the decision at the crash, but it is in the log."""
     cluster = Accounts()
     cluster.hears_step = lambda _, step: step.step != Transaction.STEP_COMMIT
-    assert isinstance(cluster.ask("n1", change(b"2")), storage_pb2.TransactResponse)
+    assert isinstance(cluster.transact("n1", update_all(b"2")), storage_pb2.TransactResponse)
     cluster.hears_step = lambda *_: True
     cluster.run(3 * SECOND, without=frozenset(["n1"]))
     assert cluster.values(cluster.leads("")[-1]) == [b"2"] * 3
 
 
-def test_who_no_longer_leads_does_not_say_what_was_decided() -> None:
+def test_a_deposed_coordinator_does_not_announce_an_outcome() -> None:
     """The next leader commits what was in the log. Simulated seed 223 lost half of a transfer."""
     cluster = Accounts()
-    cluster.hears = lambda node, each: (
-        node != "n1" or each.group != "" or not each.message.HasField("append_entries_result")
+    cluster.hears = lambda node, envelope: (
+        node != "n1"
+        or envelope.group != ""
+        or not envelope.message.HasField("append_entries_result")
     )
-    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(100 * MS)
     cluster.move("", "n3")
-    assert isinstance(cluster.replies[asked], LeadershipLost)
+    assert isinstance(cluster.replies[request_id], LeadershipLost)
     cluster.hears = lambda *_: True
     cluster.run(SECOND)
     assert cluster.values("n3") == [b"2"] * 3
 
 
-def test_a_late_message_locks_keys_for_a_moment_only() -> None:
+def test_a_delayed_prepare_locks_keys_only_briefly() -> None:
     """TiDB issue 43540: a transaction that was over took effect once more."""
     cluster = Accounts()
     late: list[Transaction] = []
@@ -136,22 +138,22 @@ def test_a_late_message_locks_keys_for_a_moment_only() -> None:
         return True
 
     cluster.hears_step = copy
-    cluster.ask("n1", change(b"2"))
+    cluster.transact("n1", update_all(b"2"))
     cluster.hears_step = lambda *_: True
-    cluster.ask("n1", change(b"3", sequence=20, expected=b"2"))
-    for step in sorted(late, key=lambda each: each.step):
+    cluster.transact("n1", update_all(b"3", sequence=20, expected=b"2"))
+    for step in sorted(late, key=lambda envelope: envelope.step):
         message = sharded_pb2.ShardedMessage(life=1, transactions=[step])
         cluster.receive("n2", "n1", message)
         cluster.run(20 * MS)
     cluster.run(SECOND)
     assert cluster.values() == [b"3"] * 3
-    assert cluster.at_rest()
+    assert cluster.is_idle()
 
 
-def test_a_lock_goes_along_when_its_range_is_divided() -> None:
+def test_a_lock_moves_with_its_key_in_a_split() -> None:
     cluster = Accounts()
     cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
-    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(20 * MS)
     cluster.divide("n2", "u", name="t")
     cluster.run(SECOND)
@@ -159,21 +161,21 @@ def test_a_lock_goes_along_when_its_range_is_divided() -> None:
     assert not cluster.group("n3", "t").machine.transactions
     cluster.hears_step = lambda *_: True
     cluster.run(SECOND)
-    assert isinstance(cluster.replies[asked], storage_pb2.TransactResponse)
+    assert isinstance(cluster.replies[request_id], storage_pb2.TransactResponse)
     assert cluster.values() == [b"2"] * 3
 
 
-def test_the_first_key_may_go_to_another_range_meanwhile() -> None:
-    """Its range decides, and remembers who has asked. Simulated seed 224 asked the old one."""
+def test_the_first_key_may_move_to_another_range_during_a_transaction() -> None:
+    """The key's new range decides and deduplicates. Simulated seed 224 used the old range."""
     cluster = Accounts()
     cluster.hears_step = lambda _, step: step.step != Transaction.STEP_PREPARED
-    asked = cluster.submit("n1", change(b"2"), timeout_ns=5 * SECOND)
+    request_id = cluster.submit("n1", update_all(b"2"), timeout_ns=5 * SECOND)
     cluster.run(20 * MS)
     cluster.divide("n1", "a")
     cluster.run(20 * MS)
     cluster.hears_step = lambda *_: True
     cluster.run(SECOND)
-    answer = cluster.replies[asked]
+    answer = cluster.replies[request_id]
     assert isinstance(answer, storage_pb2.TransactResponse)
     assert answer.served.first_key == "a"
     assert cluster.values() == [b"2"] * 3
@@ -181,12 +183,12 @@ def test_the_first_key_may_go_to_another_range_meanwhile() -> None:
 
 @pytest.mark.parametrize("decided", [False, True])
 def test_locks_and_decisions_survive_snapshots_and_restarts(decided: bool) -> None:
-    """Nobody hears that the keys are locked, or nobody what was decided."""
+    """Either the prepare responses or the commit messages are lost."""
     lost = Transaction.STEP_COMMIT if decided else Transaction.STEP_PREPARED
     settings = replace(STILL, snapshot_entries=1, snapshot_trailing_entries=0)
     cluster = Accounts(settings)
     cluster.hears_step = lambda _, step: step.step != lost
-    assert (cluster.ask("n1", change(b"2")) is not None) is decided
+    assert (cluster.transact("n1", update_all(b"2")) is not None) is decided
     for name, key in (("n1", "b"), ("n2", "o"), ("n2", "v")):
         cluster.write(name, key, b"1", 30)
     cluster.run(SECOND)
@@ -197,16 +199,16 @@ def test_locks_and_decisions_survive_snapshots_and_restarts(decided: bool) -> No
     assert cluster.values(cluster.leads("")[0]) == [b"2" if decided else b"1"] * 3
 
 
-def test_a_transaction_that_is_sent_again_takes_effect_once() -> None:
+def test_a_retried_transaction_takes_effect_once() -> None:
     cluster = Accounts()
-    first = cluster.ask("n1", change(b"2"))
-    cluster.ask("n1", change(b"1", expected=b"2", client="d"))
-    assert cluster.ask("n1", change(b"2")) == first
+    first = cluster.transact("n1", update_all(b"2"))
+    cluster.transact("n1", update_all(b"1", expected=b"2", client="d"))
+    assert cluster.transact("n1", update_all(b"2")) == first
     assert cluster.values() == [b"1"] * 3
 
 
-def test_a_leader_that_has_never_heard_of_the_next_range_asks_all() -> None:
-    """It joined after the split, and is not to hold it. It took the key for its own, for ever."""
+def test_a_leader_that_does_not_know_the_next_range_broadcasts() -> None:
+    """It joined after the split and is no replica of that range, so the key is not its own."""
     settings = replace(STILL, replicas=3, snapshot_entries=5, snapshot_trailing_entries=0)
     cluster = ShardedCluster(settings, spares=1)
     cluster.elect("n1")
@@ -229,4 +231,4 @@ def test_a_leader_that_has_never_heard_of_the_next_range_asks_all() -> None:
         cluster.run(SECOND)
         answer = cluster.replies[number]
         assert isinstance(answer, storage_pb2.TransactResponse)
-    assert [each.versions[0].value for each in answer.reads] == [b"2", b"2"]
+    assert [item.versions[0].value for item in answer.reads] == [b"2", b"2"]

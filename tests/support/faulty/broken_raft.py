@@ -1,4 +1,4 @@
-"""Raft cores with one well-known mistake each, to show that simulation and analysis catch them.
+"""Raft cores with one well-known bug each, to show that simulation and analysis catch them.
 
 Two are backends that the normal commands load:
 ``--leader tests.support.faulty.broken_raft:acknowledges_before_commit`` and
@@ -26,15 +26,15 @@ class HastyLeader(Leader):
     def flush(self, now_ns: int) -> None:
         super().flush(now_ns)
         for index, (request_id, command) in list(self._writes.items()):
-            # What a compare-and-set comes to is not known before it is applied.
+            # The result of a compare-and-set is unknown until it is applied.
             if command is not storage_pb2.CompareAndSetRequest:
                 del self._writes[index]
-                done = write_response(command, Outcome(self.term, index), self.replica.node)
-                self.replica.reply(request_id, done)
+                response = write_response(command, Outcome(self.term, index), self.replica.node)
+                self.replica.reply(request_id, response)
 
 
 class AcknowledgesBeforeCommit(RaftCore):
-    """See ``HastyLeader``. The acknowledged write is lost if nobody else got it."""
+    """See ``HastyLeader``. The acknowledged write is lost if no follower received it."""
 
     leader_type = HastyLeader
 
@@ -60,20 +60,20 @@ class UnconfirmedLeader(Leader):
 
 
 class ReadsUnconfirmed(RaftCore):
-    """See ``UnconfirmedLeader``: a leader that was paused or cut off answers with old state."""
+    """See ``UnconfirmedLeader``: a leader that was paused or isolated serves stale reads."""
 
     leader_type = UnconfirmedLeader
 
 
 class LonelyLeader(Leader):
-    """Takes its own copy for a majority."""
+    """Counts its own copy as a majority."""
 
     def _commit(self) -> None:
         for index, _, outcome in self.replica.commit(self.replica.log.handed_index):
             if index in self._writes:
                 request_id, command = self._writes.pop(index)
-                done = write_response(command, outcome, self.replica.node)
-                self.replica.reply(request_id, done)
+                response = write_response(command, outcome, self.replica.node)
+                self.replica.reply(request_id, response)
 
 
 class CommitsAlone(RaftCore):
@@ -83,7 +83,7 @@ class CommitsAlone(RaftCore):
 
 
 class CountingLeader(Leader):
-    """Commits entries of earlier terms by counting copies (the mistake of Raft figure 8)."""
+    """Commits entries of earlier terms by counting copies (the bug in Raft figure 8)."""
 
     def may_commit(self, index: Index) -> bool:
         return True

@@ -1,6 +1,6 @@
-"""Several leaders without the cure of one anomaly each.
+"""Multi-leader cores that each lack the safeguard against one anomaly.
 
-Those at the end are backends too, for the swarm to find:
+Those at the end are backends too, for the fuzzer to find:
 ``leader = "tests.support.faulty.planted_multi_leader:compares_times_only"``.
 """
 
@@ -44,21 +44,20 @@ class _NoTieBreak(HybridClock):
 
 
 class ComparesTimesOnly(AsyncCore):
-    """Of two writes of the same time each leader keeps the one that it heard of first (A3)."""
+    """Has no tie-break: with equal timestamps, each leader keeps the first write it saw (A3)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self.keys._versioning = _NoTieBreak()
 
 
 class KeepsTheTimeOfApplying(AsyncCore):
-    """Dates a foreign write by when it came, not by when it was made (A4)."""
+    """Timestamps a replicated write on arrival instead of at its origin (A4)."""
 
     def _apply(self) -> None:
         for record in self._waiting.values():
             siblings = multi_leader_pb2.Record.FromString(record.SerializeToString())
-            held = _stamped(siblings.siblings, self._now_ns)
-            record.siblings = held
+            record.siblings = _stamped(siblings.siblings, self._now_ns)
         super()._apply()
 
 
@@ -72,8 +71,8 @@ def _stamped(encoded: bytes, now_ns: int) -> bytes:
 class IgnoresUnknownDeletes(AsyncCore):
     """A delete of a key that is not there leaves no tombstone (A7)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         merge = self.keys.merge
 
         def ignoring(key: str, incoming: Siblings) -> Siblings:
@@ -86,8 +85,8 @@ class IgnoresUnknownDeletes(AsyncCore):
 class IgnoresUnknownUpdates(AsyncCore):
     """A change of a key that is not there is dropped: "no such row" (A6)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         merge = self.keys.merge
 
         def ignoring(key: str, incoming: Siblings) -> Siblings:
@@ -104,23 +103,23 @@ class _Forgetful(Deletes):
 
 
 class ForgetsDeletesAtOnce(AsyncCore):
-    """Tombstones go at the next heartbeat, whoever has them (A8)."""
+    """Purges tombstones at the next heartbeat, even if other leaders lack them (A8)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self.keys.deletes = _Forgetful(len(self.peers))
 
 
 class DoesNotPassOn(AsyncCore):
-    """Tells the others of its own writes only, in a star and a ring too (A12)."""
+    """Replicates only its own writes, even in a star or a ring (A12)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self.routes._relays = False
 
 
 class DropsOnlyItsOwn(AsyncCore):
-    """Sends on whatever it hears, again and again, but for what it has written itself (A10)."""
+    """Forwards every write that it receives, every time, except its own (A10)."""
 
     def _hear(self, peer: Peer, news: multi_leader_pb2.News) -> None:
         super()._hear(peer, news)
@@ -133,43 +132,43 @@ class DropsOnlyItsOwn(AsyncCore):
 
 
 class DropsNothing(DropsOnlyItsOwn):
-    """Takes its own writes, when they come back, for those of somebody else (A11)."""
+    """Also forwards its own writes when they come back (A11)."""
 
     def _is_foreign(self, record: multi_leader_pb2.Record) -> bool:
         return True
 
 
 class BooksAlone(AsyncCore):
-    """Compares with what it holds itself, though another leader may write the key too (A14)."""
+    """Runs compare-and-set locally, although another leader may write the key too (A14)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self.keys._home = True
 
 
 class AddsAgain(AsyncCore):
-    """Carries out each change that it is told of, also when it is told twice (A15)."""
+    """Applies a duplicate of an increment again (A15)."""
 
     def _hear(self, peer: Peer, news: multi_leader_pb2.News) -> None:
         for record in news.records:
             if record.number <= self.log.applied.get(record.origin, 0):
-                again = storage_pb2.PutRequest(key=record.key, value=b"1")
-                again.update = storage_pb2.UPDATE_INCREMENT
-                self._write(Instant(self._now_ns, self._now_ns), again)
+                duplicate = storage_pb2.PutRequest(key=record.key, value=b"1")
+                duplicate.update = storage_pb2.UPDATE_INCREMENT
+                self._write(Instant(self._now_ns, self._now_ns), duplicate)
         super()._hear(peer, news)
 
 
 class AnswersBeforeTheFlush(CertifiedCore):
     """Writes to its disk when the next timer fires, and answers at once (C9)."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self._unwritten: list[Effect] = []
 
     def _done(self, now: Instant, inner: list[Effect]) -> list[Effect]:
         effects = super()._done(now, inner)
-        self._unwritten += [each for each in effects if isinstance(each, Persist)]
-        return [each for each in effects if not isinstance(each, Persist)]
+        self._unwritten += [effect for effect in effects if isinstance(effect, Persist)]
+        return [effect for effect in effects if not isinstance(effect, Persist)]
 
     def wake(self, now: Instant) -> list[Effect]:
         unwritten, self._unwritten = self._unwritten, []
@@ -177,13 +176,13 @@ class AnswersBeforeTheFlush(CertifiedCore):
 
 
 class HomeMoves(AsyncCore):
-    """Keys whose home was n1 get another one, which begins at once (A17).
+    """Moves keys from n1 to a new home leader, which accepts writes immediately (A17).
 
-    It is cured if the new home waits until it has all that the old one had written: ``after``.
+    The fix is to wait until the new home has all writes of the old one: ``after``.
     """
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self.home: NodeId = "n1"
         self.after: Positions = {}
 
@@ -199,7 +198,7 @@ class HomeMoves(AsyncCore):
 class _IndexingMachine(CertifyingMachine):
     def __init__(self, settings: RaftSettings) -> None:
         super().__init__(settings)
-        self.index: dict[str, bytes] = {}  # by key: the last write, as who has read it names it
+        self.index: dict[str, bytes] = {}  # by key: the read context of its last write
 
     def _objection(self, command: Command) -> str | None:
         assert isinstance(command, storage_pb2.PutRequest | storage_pb2.DeleteRequest)
@@ -210,10 +209,10 @@ class _IndexingMachine(CertifyingMachine):
 
 
 class KeepsAnIndex(CertifiedCore):
-    """Knows from an index what was written lately, as Group Replication and Galera do.
+    """Certifies against an index of recent writes, as Group Replication and Galera do.
 
-    A key that is not in it counts as unchanged. So it matters when it is cleaned up (C4, C5), and
-    a node that gets a copy of the state gets no index with it (C6).
+    A key that is not in the index counts as unchanged. So the time of pruning matters (C4, C5), and
+    a node that is restored from a snapshot has no index (C6).
     """
 
     machine_type = _IndexingMachine
@@ -257,25 +256,25 @@ class JudgesByWhoItIs(CertifiedCore):
 
 class _PartByPart(Copies):
     def take(self, now_ns: int, sender: NodeId, page: multi_leader_pb2.Page) -> None:
-        for each in page.keys:
-            self._keys.merge(each.key, decode(each.siblings))
+        for item in page.keys:
+            self._keys.merge(item.key, decode(item.siblings))
         super().take(now_ns, sender, page)
 
 
 class ShowsHalfCopies(AsyncCore):
-    """Who catches up by a copy shows each part at once."""
+    """Exposes each page of a snapshot as soon as it arrives."""
 
-    def __init__(self, *given: Any) -> None:
-        super().__init__(*given)
+    def __init__(self, *args: Any) -> None:
+        super().__init__(*args)
         self._copies.__class__ = _PartByPart
 
 
 def _planted(core: type[AsyncCore], name: str) -> Backend:
     def create(membership: Membership, settings: MultiLeaderSettings, rng: Random) -> Core:
-        certified = settings.mode is Mode.CERTIFIED  # as they are
+        certified = settings.mode is Mode.CERTIFIED  # certified mode has no planted bug
         return (backend.create if certified else core)(membership, settings, rng)
 
-    title = f"Several leaders ({name})"
+    title = f"Multi-leader ({name})"
     return replace(backend, name=f"leaders-{name}", title=title, create=create)
 
 

@@ -1,7 +1,7 @@
-"""Primary-backup with one classic mistake each, for its invariants to find.
+"""Primary-backup with one classic bug each, for its invariants to find.
 
 Named in scenarios as ``leader = "tests.support.faulty.planted_primary_backup:leads_unelected"``.
-The invariants of the honest core are theirs too.
+They are checked against the invariants of the correct core.
 """
 
 from collections.abc import Callable
@@ -38,7 +38,7 @@ class _Lonely(Monitor):
 
 
 class LeadsUnelected(PrimaryBackupCore):
-    """Takes its own opinion and its own vote for those of a majority."""
+    """Counts its own suspicion and its own vote as a majority."""
 
     def __init__(
         self, membership: Membership, settings: PrimaryBackupSettings, rng: Random
@@ -48,7 +48,7 @@ class LeadsUnelected(PrimaryBackupCore):
 
 
 class PromotesAnybody(PrimaryBackupCore):
-    """Takes the least advanced of its voters."""
+    """Promotes the least advanced of its voters."""
 
     def __init__(
         self, membership: Membership, settings: PrimaryBackupSettings, rng: Random
@@ -87,17 +87,17 @@ class ForgetsItsEpoch(PrimaryBackupCore):
     ) -> None:
         super().__init__(membership, settings, rng)
         replica = self.replica
-        honest = replica.save_state
+        original = replica.save_state
 
         def save_state(**changes: str | int) -> None:
-            honest(**changes)
+            original(**changes)
             assert isinstance(replica.effects.pop(), Persist)
 
         replica.save_state = save_state  # type: ignore[method-assign]
 
 
 class AltersRecords(PrimaryBackupCore):
-    """Writes something else into its log than the primary sent."""
+    """Stores records that differ from those the primary sent."""
 
     def _follow(self, sender: NodeId, message: primary_backup_pb2.PrimaryBackupMessage) -> None:
         altered = primary_backup_pb2.PrimaryBackupMessage()
@@ -111,9 +111,9 @@ class AltersRecords(PrimaryBackupCore):
 
 
 class RepeatsOnePart(PrimaryBackupCore):
-    """Goes on with a copy of all keys although its standby has restarted and waits for its begin.
+    """Continues a resync although the standby has restarted and needs the first chunk.
 
-    The standby then never gets the copy, until there is another primary.
+    The standby then cannot finish the resync until there is another primary.
     """
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
@@ -131,7 +131,7 @@ class _HastyPrimary(Primary):
 
 
 class RefusesTooEarly(PrimaryBackupCore):
-    """Refuses a compare-and-set for a write that nobody can read yet, and that may vanish."""
+    """Rejects a compare-and-set because of an uncommitted write, which may still be lost."""
 
     def _become_primary(self, epoch: int) -> None:
         super()._become_primary(epoch)

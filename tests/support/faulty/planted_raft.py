@@ -1,7 +1,7 @@
-"""Raft with one classic mistake each, for the swarm to find.
+"""Raft with one classic bug each, for the fuzzer to find.
 
-Named in scenarios as ``leader = "tests.support.faulty.planted_raft:votes_twice"``. The invariants
-of the honest core are theirs too.
+Named in scenarios as ``leader = "tests.support.faulty.planted_raft:votes_twice"``. They are checked
+against the invariants of the correct core.
 """
 
 from collections.abc import Callable
@@ -28,7 +28,7 @@ __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
 class CutsWhatMatches(RaftCore):
-    """Drops everything behind the entries of a message, conflict or not.
+    """Truncates the log after the entries of a message, even without a conflict.
 
     A late copy of a short AppendEntries then undoes what a longer one brought, which this node has
     acknowledged (Raft figure 2, receiver rule 3: only "if an existing entry conflicts").
@@ -36,16 +36,16 @@ class CutsWhatMatches(RaftCore):
 
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
         replica = self.replica
-        behind = append.prev_log_index + len(append.entries) + 1
+        from_index = append.prev_log_index + len(append.entries) + 1
         if append.entries and replica.log.matches(append.prev_log_index, append.prev_log_term):
-            behind = max(behind, replica.commit_index + 1)
-            if behind <= replica.log.last_index:
-                replica.truncate(behind)
+            from_index = max(from_index, replica.commit_index + 1)
+            if from_index <= replica.log.last_index:
+                replica.truncate(from_index)
         super()._on_append_entries(sender, append)
 
 
 class LeadsUnelected(RaftCore):
-    """Takes its own vote for a majority."""
+    """Counts its own vote as a majority."""
 
     def _count_votes(self) -> None:
         assert self.candidacy is not None, "only a candidate counts votes"
@@ -56,7 +56,7 @@ class LeadsUnelected(RaftCore):
 
 
 class AltersEntries(RaftCore):
-    """Writes something else into its log than the leader sent."""
+    """Stores entries that differ from those the leader sent."""
 
     def _on_append_entries(self, sender: NodeId, append: raft_pb2.AppendEntries) -> None:
         altered = raft_pb2.AppendEntries()
@@ -70,7 +70,7 @@ class AltersEntries(RaftCore):
 
 
 class ForgetsItsTerm(RaftCore):
-    """Starts with the log of its last life and in the term of its last entry."""
+    """Restarts with its log, but in the term of its last entry and without its vote."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
@@ -80,9 +80,9 @@ class ForgetsItsTerm(RaftCore):
 
 
 class CountsReadsAnew(RaftCore):
-    """Numbers its questions to the leader from 1 in each life.
+    """Numbers its ReadIndex requests from 1 after every restart.
 
-    So a late answer to an earlier life confirms a read that began after it (dissertation §6.4).
+    So a delayed response from before a restart confirms a later read (dissertation §6.4).
     """
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:

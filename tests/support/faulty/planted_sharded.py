@@ -1,6 +1,6 @@
-"""Sharded cores without the cure of one anomaly each.
+"""Sharded cores that each lack the safeguard against one anomaly.
 
-Those at the end are backends too, for the swarm to find:
+Those at the end are backends too, for the fuzzer to find:
 ``leader = "tests.support.faulty.planted_sharded:checks_too_early"``.
 """
 
@@ -39,7 +39,7 @@ class _ForgetfulGroups(Groups):
 
 
 class ForgetsVotes(ShardedCore):
-    """A late split gives the new group a fresh term and no vote, whatever was promised (M1)."""
+    """A late split resets the new group's term and vote (M1)."""
 
     groups_type = _ForgetfulGroups
 
@@ -54,7 +54,7 @@ class _OverwritingGroups(Groups):
 
 
 class OverwritesNewer(ShardedCore):
-    """A late split replaces what a snapshot has brought meanwhile (M2)."""
+    """A late split overwrites newer state from a snapshot (M2)."""
 
     groups_type = _OverwritingGroups
 
@@ -64,12 +64,12 @@ class _HalfWritingGroups(Groups):
         super()._bear(parent, birth)
         assert birth.machine.keys is not None, "it has a range"
         group = self.named(birth.machine.keys.start)
-        assert group is not None, "it was born"
-        group.effects = [each for each in group.effects if not isinstance(each, Persist)]
+        assert group is not None, "the split must have created it"
+        group.effects = [effect for effect in group.effects if not isinstance(effect, Persist)]
 
 
 class WritesHalfASplit(ShardedCore):
-    """The old range becomes smaller on the disk, and the new one is not there yet (M3)."""
+    """Persists the shrunken old range, but not the new one (M3)."""
 
     groups_type = _HalfWritingGroups
 
@@ -80,7 +80,7 @@ class _OldGroups(Groups):
 
 
 class BelievesTheClient(ShardedCore):
-    """Answers for any key that it is asked for, as if no range had ever been divided (M4)."""
+    """Serves every key from the first range, as if no range had been split (M4)."""
 
     groups_type = _OldGroups
 
@@ -101,14 +101,14 @@ class _UncheckingGroups(Groups):
 
 
 class ChecksTooEarly(ShardedCore):
-    """Looks at the key of a write when it comes in, and not when it is applied (M5)."""
+    """Checks the key of a write on arrival, but not when the write is applied (M5)."""
 
     groups_type = _UncheckingGroups
 
 
 class _LateMachine(RangeMachine):
     def _split(self, at: str, term: int) -> None:
-        """Put it off."""
+        """Ignore the split."""
 
 
 class _LateGroups(Groups):
@@ -116,13 +116,13 @@ class _LateGroups(Groups):
 
 
 class AppliesSplitsLate(ShardedCore):
-    """Goes on with the old range after its split is committed (M11)."""
+    """Keeps using the old range after its split is committed (M11)."""
 
     groups_type = _LateGroups
 
 
 class LeavesTheLease(ShardedCore):
-    """n1 has the lease, whoever leads: all others send clients to it (M10)."""
+    """n1 holds the lease even if it is not the leader: all others redirect to it (M10)."""
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         if self._node != "n1":
@@ -144,7 +144,7 @@ class _ForgetfulLocksGroups(Groups):
 
 
 class ForgetsLocks(ShardedCore):
-    """Snapshots lack what is prepared: after a restart it is done by halves."""
+    """Snapshots omit prepared transactions, so a restart leaves them partly applied."""
 
     groups_type = _ForgetfulLocksGroups
 
@@ -177,7 +177,7 @@ class _HastyCoordinator(Coordinator):
 
 
 class LosesDecisions(ShardedCore):
-    """Who no longer leads unlocks the keys, though the next leader may find a decision."""
+    """A deposed coordinator aborts, although the next leader may commit the decision."""
 
     coordinator_type = _HastyCoordinator
 

@@ -1,4 +1,4 @@
-"""Primary-backup cores wired by hand: the test decides what is cut, who is down, how late it is."""
+"""A scripted primary-backup cluster: the test controls partitions, crashes and time."""
 
 from collections.abc import Callable, Iterator
 from dataclasses import replace
@@ -32,7 +32,7 @@ class Cluster:
     def __init__(self, size: int = 3, **settings: object) -> None:
         self.settings = replace(PrimaryBackupSettings(), **settings)
         self.members = tuple(f"n{number}" for number in range(1, size + 1))
-        assert not list(self.settings.problems(size)), "the settings of a test fit together"
+        assert not list(self.settings.problems(size)), "the test's settings must be valid"
         self.now_ns = 10 * SECOND
         self.disks = {name: MemoryDisk() for name in self.members}
         self.cores: dict[NodeId, PrimaryBackupCore] = {}
@@ -74,7 +74,7 @@ class Cluster:
             self.settle()
 
     def settle(self) -> None:
-        """Deliver until nothing is under way."""
+        """Deliver until no message is in flight."""
         while True:
             for name, core in list(self.cores.items()):
                 self._perform(name, core.flush(self.now))
@@ -103,7 +103,7 @@ class Cluster:
                     self.events.append((name, event))
 
     def ask(self, node: NodeId, body: StorageRequest, timeout_ns: int = SECOND) -> int:
-        """Submit a request and let everything happen that needs no time; return its number."""
+        """Submit a request and deliver all messages without advancing time; return its number."""
         self._requests += 1
         request = Request(body, self.now_ns + timeout_ns)
         self._perform(node, self.cores[node].submit(self.now, self._requests, request))
@@ -124,20 +124,20 @@ class Cluster:
     def primary(self, patience_ms: int = 3000) -> NodeId:
         """Wait for a primary and return it."""
         for _ in range(patience_ms):
-            found = self.primaries()
-            if found:
-                return found[-1]
+            primaries = self.primaries()
+            if primaries:
+                return primaries[-1]
             self.run(1)
-        raise AssertionError("nobody became the primary")
+        raise AssertionError("no node became the primary")
 
     def successor(self, old: NodeId, patience_ms: int = 3000) -> NodeId:
         """Wait for a primary other than ``old`` and return it."""
         for _ in range(patience_ms):
-            found = [name for name in self.primaries() if name != old]
-            if found:
-                return found[0]
+            primaries = [name for name in self.primaries() if name != old]
+            if primaries:
+                return primaries[0]
             self.run(1)
-        raise AssertionError(f"nobody replaced {old}")
+        raise AssertionError(f"no node replaced {old}")
 
     def others(self, *names: NodeId) -> list[NodeId]:
         return [name for name in self.members if name not in names]

@@ -1,6 +1,6 @@
-"""Raft cores wired by hand: the test decides which message arrives, what is lost, what time it is.
+"""A scripted Raft cluster: the test controls message delivery, message loss and time.
 
-Disks are instant here: a ``Persist`` is durable at once. Simulations have slow ones.
+Disks are instant here: a ``Persist`` is durable immediately. Simulations have slow disks.
 """
 
 from collections.abc import Callable, Iterable, Iterator
@@ -41,13 +41,13 @@ class MemoryDisk:
         self.spaces: dict[str, dict[bytes, bytes]] = {}
 
     def write(self, writes: Iterable[Write]) -> None:
-        for each in writes:
-            space = self.spaces.setdefault(each.space, {})
-            if isinstance(each, Put):
-                space[each.key] = each.value
+        for write in writes:
+            space = self.spaces.setdefault(write.space, {})
+            if isinstance(write, Put):
+                space[write.key] = write.value
             else:
-                for key in [key for key in space if key >= each.start]:
-                    if each.end is None or key < each.end:
+                for key in [key for key in space if key >= write.start]:
+                    if write.end is None or key < write.end:
                         del space[key]
 
     def get(self, space: str, key: bytes) -> bytes | None:
@@ -59,7 +59,7 @@ class MemoryDisk:
 
 @dataclass
 class Envelope:
-    """A message on its way."""
+    """A message in flight."""
 
     sender: NodeId
     to: NodeId
@@ -133,7 +133,7 @@ def request_vote(term: int, last: tuple[int, int] = (0, 0)) -> raft_pb2.RaftMess
 
 
 class Cluster:
-    """Nodes n1 to nN; nothing moves unless the test says so."""
+    """Nodes n1 to nN; messages and time advance only when the test says so."""
 
     message_type: type[Message] = raft_pb2.RaftMessage
 
@@ -187,13 +187,13 @@ class Cluster:
         self._perform(node, core.flush(self.now))
 
     def elect(self, node: NodeId, drop: Rule = lambda _: False) -> None:
-        """Let everybody's election timeout pass, ``node`` campaign first, and all else happen."""
+        """Expire all election timeouts, let ``node`` campaign first, and assert that it wins."""
         self.campaign(node)
         self.settle(drop)
         assert self.role(node) == event_pb2.ROLE_LEADER, f"{node} did not win"
 
     def campaign(self, node: NodeId) -> None:
-        """Let everybody's election timeout pass and ``node`` notice first."""
+        """Expire all election timeouts, and wake only ``node``."""
         self.pass_time(self.settings.election_timeout_max_ns)
         self.wake(node)
 
@@ -207,7 +207,7 @@ class Cluster:
     def submit(
         self, node: NodeId, body: RequestBody, timeout_ns: int = 10 * SECOND, flush: bool = True
     ) -> int:
-        """Hand a request in; its answer appears in ``replies`` under the number returned."""
+        """Submit a request; return its number, the key of its result in ``replies``."""
         self._requests += 1
         request = Request(body, self.now_ns + timeout_ns)
         self._perform(node, self.cores[node].submit(self.now, self._requests, request))
@@ -218,13 +218,13 @@ class Cluster:
     def answer(
         self, node: NodeId, body: RequestBody, drop: Rule = lambda _: False
     ) -> Response | OperationError:
-        """Submit a request, let everything happen and return what came of it."""
+        """Submit a request, deliver all messages and return the result."""
         number = self.submit(node, body)
         self.settle(drop)
         return self.replies[number]
 
     def receive(self, node: NodeId, sender: NodeId, message: Message, flush: bool = True) -> None:
-        """Hand ``node`` one message, whether anybody sent it or not."""
+        """Deliver one message to ``node``; the test may have constructed it."""
         self._perform(node, self.cores[node].receive(self.now, sender, message))
         if flush:
             self._perform(node, self.cores[node].flush(self.now))
@@ -245,15 +245,15 @@ class Cluster:
         return count
 
     def settle(self, drop: Rule = lambda _: False) -> None:
-        """Deliver until no message is in flight; what ``drop`` says is lost. Time stands still."""
+        """Deliver until no message is in flight, dropping those that match ``drop``."""
         for _ in range(10_000):
             if not self.in_flight:
                 return
             self.deliver(drop=drop)
-        raise AssertionError("the cluster does not come to rest")
+        raise AssertionError("the cluster keeps sending messages")
 
     def heartbeat(self, leader: NodeId, drop: Rule = lambda _: False) -> None:
-        """Let a heartbeat interval pass at ``leader`` and all that follows from it happen."""
+        """Advance by one heartbeat interval, wake ``leader`` and deliver all messages."""
         self.pass_time(self.settings.heartbeat_ns)
         self.wake(leader)
         self.settle(drop)
@@ -273,10 +273,10 @@ class Cluster:
 
     def events_told(self, kind: str) -> list[tuple[NodeId, event_pb2.Event]]:
         """Return the events of one kind, each with its node."""
-        return [each for each in self.events if each[1].WhichOneof("kind") == kind]
+        return [event for event in self.events if event[1].WhichOneof("kind") == kind]
 
     def joint(self, node: NodeId) -> bool:
-        """Return whether ``node`` goes by a joint configuration."""
+        """Return whether ``node`` uses a joint configuration."""
         return self.cores[node].replica.configuration.is_joint
 
     def get_all(self, node: NodeId) -> dict[str, storage_pb2.Version]:
@@ -307,9 +307,9 @@ class Cluster:
 
 
 def between(*nodes: NodeId) -> Rule:
-    """Messages from or to anybody outside ``nodes``: to drop them leaves ``nodes`` a partition."""
-    return lambda each: each.sender not in nodes or each.to not in nodes
+    """Match messages from or to other nodes; dropping them partitions ``nodes`` off."""
+    return lambda envelope: envelope.sender not in nodes or envelope.to not in nodes
 
 
 def to(*nodes: NodeId) -> Rule:
-    return lambda each: each.to in nodes
+    return lambda envelope: envelope.to in nodes

@@ -1,4 +1,4 @@
-"""Writes down what the nodes of a ``Cluster`` say and tell, to be compared with a recorded file."""
+"""Records the messages and effects of a ``Cluster``, for comparison with a golden file."""
 
 from pathlib import Path
 
@@ -10,17 +10,17 @@ from tests.support.harness.raft_cluster import MS, SECOND, Cluster, Envelope
 
 FOLDER = Path(__file__).resolve().parents[2] / "leader/raft/transcripts"
 
-# The details of these say nothing of the story, or are told by what follows.
+# These events repeat what the following messages show.
 SILENT_EVENTS = frozenset(("vote_cast",))
 
 
 class Transcript(Cluster):
-    """A cluster that writes down every delivery and what came of it."""
+    """A cluster that records every delivery and its effects."""
 
     lines: list[str]
 
     def say(self, text: str) -> None:
-        """Begin a part of the story."""
+        """Begin a section of the transcript."""
         self.lines += ["", f"# {text}"]
 
     def receive(
@@ -31,12 +31,12 @@ class Transcript(Cluster):
 
     def deliver_all(self, lost: set[NodeId] | None = None) -> None:
         """Deliver until nothing is in flight; what is for or from ``lost`` nodes is lost."""
-        away = lost or set()
+        unreachable = lost or set()
 
-        def drop(each: Envelope) -> bool:
-            if each.sender not in away and each.to not in away:
+        def drop(envelope: Envelope) -> bool:
+            if envelope.sender not in unreachable and envelope.to not in unreachable:
                 return False
-            self._note(f"{each.sender} -x {each.to}  {message_words(each.message)}")
+            self._note(f"{envelope.sender} -x {envelope.to}  {message_words(envelope.message)}")
             return True
 
         self.settle(drop)
@@ -48,57 +48,57 @@ class Transcript(Cluster):
 
     def _perform(self, node: NodeId, effects: list[Effect]) -> None:
         for effect in effects:
-            words = effect_words(effect)
-            if words:
-                self._note(f"    {node}  {words}")
+            text = effect_words(effect)
+            if text:
+                self._note(f"    {node}  {text}")
         super()._perform(node, effects)
 
 
 def compare(name: str, transcript: Transcript, rerecord: bool) -> None:
-    """Compare with the recorded file, or record it anew."""
+    """Compare the transcript with its golden file; with ``rerecord``, overwrite the file first."""
     text = "\n".join(transcript.lines).strip() + "\n"
     path = FOLDER / f"{name}.txt"
     if rerecord:
         FOLDER.mkdir(exist_ok=True)
         path.write_text(text)
     assert path.exists(), f"{path.name} was never recorded: pytest --rerecord"
-    assert text == path.read_text(), "look at the difference, then record it: pytest --rerecord"
+    assert text == path.read_text(), "review the difference, then run: pytest --rerecord"
 
 
 def message_words(message: raft_pb2.RaftMessage) -> str:
     """Return a message in one line: its term and what it is about."""
     kind = message.WhichOneof("kind") or "nothing"
     body = getattr(message, kind)
-    words = f"t{message.term} {kind}"
+    text = f"t{message.term} {kind}"
     if isinstance(body, raft_pb2.AppendEntries):
         entries = " ".join(entry_words(data) for data in body.entries) or "heartbeat"
         before = f"after {body.prev_log_index}/t{body.prev_log_term}"
-        return f"{words} {before} [{entries}] commit {body.commit_index} round {body.round}"
+        return f"{text} {before} [{entries}] commit {body.commit_index} round {body.round}"
     if isinstance(body, raft_pb2.AppendEntriesResult):
         if body.success:
-            return f"{words} ok up to {body.match_index} round {body.round}"
-        return f"{words} no, at most {body.hint_index}/t{body.hint_term} round {body.round}"
+            return f"{text} ok up to {body.match_index} round {body.round}"
+        return f"{text} no, at most {body.hint_index}/t{body.hint_term} round {body.round}"
     if isinstance(body, raft_pb2.RequestVote):
         pre = "pre-vote " if body.pre_vote else ""
         why = ", asked by the leader" if body.transfer else ""
         last = f"log ends {body.last_log_index}/t{body.last_log_term}"
-        return f"{words} {pre}for t{body.campaign_term}, {last}{why}"
+        return f"{text} {pre}for t{body.campaign_term}, {last}{why}"
     if isinstance(body, raft_pb2.RequestVoteResult):
         pre = "pre-vote " if body.pre_vote else ""
-        return f"{words} {pre}for t{body.campaign_term}: {'yes' if body.granted else 'no'}"
+        return f"{text} {pre}for t{body.campaign_term}: {'yes' if body.granted else 'no'}"
     if isinstance(body, raft_pb2.InstallSnapshot):
         what = "chunk" if body.HasField("data") else "asks: how many of"
         count = f"{body.position}/{body.snapshot.chunks}"
-        return f"{words} at {body.snapshot.index}/t{body.snapshot.term} {what} {count}"
+        return f"{text} at {body.snapshot.index}/t{body.snapshot.term} {what} {count}"
     if isinstance(body, raft_pb2.InstallSnapshotResult):
-        return f"{words} at {body.index}: has {body.received}"
+        return f"{text} at {body.index}: has {body.received}"
     if isinstance(body, raft_pb2.ReadIndexResult):
-        return f"{words} {body.index}"
-    return words
+        return f"{text} {body.index}"
+    return text
 
 
 def entry_words(data: bytes) -> str:
-    """Return an entry in a word or two."""
+    """Return a short description of an entry."""
     entry = raft_pb2.Entry.FromString(data)
     kind = entry.WhichOneof("command")
     if kind is None:
@@ -109,15 +109,15 @@ def entry_words(data: bytes) -> str:
 
 
 def configuration_words(
-    each: raft_pb2.Configuration | event_pb2.ConfigurationChanged,
+    configuration: raft_pb2.Configuration | event_pb2.ConfigurationChanged,
 ) -> str:
-    joint = f" with {','.join(each.outgoing)}" if each.outgoing else ""
-    learners = f" learners {','.join(each.learners)}" if each.learners else ""
-    return f"voters {','.join(each.voters)}{joint}{learners}"
+    joint = f" with {','.join(configuration.outgoing)}" if configuration.outgoing else ""
+    learners = f" learners {','.join(configuration.learners)}" if configuration.learners else ""
+    return f"voters {','.join(configuration.voters)}{joint}{learners}"
 
 
 def effect_words(effect: Effect) -> str:
-    """Return what a node writes, answers or tells; nothing for what it sends: that is delivered."""
+    """Describe a disk write, a reply or an event; messages are recorded on delivery instead."""
     match effect:
         case Persist(writes):
             parts = []
@@ -135,9 +135,9 @@ def effect_words(effect: Effect) -> str:
             if kind == "configuration_changed":
                 changed = event.configuration_changed
                 state = "committed" if changed.committed else "in force"
-                return f"tells {state}: {configuration_words(changed)}"
+                return f"emits {state}: {configuration_words(changed)}"
             fields = str(getattr(event, kind)).replace("\n", " ").strip()
-            return f"tells {kind}: {fields}"
+            return f"emits {kind}: {fields}"
         case Send():
             return ""
     return ""
@@ -158,7 +158,7 @@ def result_words(result: object) -> str:
     if isinstance(result, control_pb2.CommandResponse):
         return result.words
     if isinstance(result, storage_pb2.GetResponse):
-        values = ", ".join(each.value.decode() for each in result.versions)
+        values = ", ".join(version.value.decode() for version in result.versions)
         return f"read {values or 'nothing'} at {result.served.log_index}"
     served = getattr(result, "served", None)
     assert isinstance(served, storage_pb2.Served)

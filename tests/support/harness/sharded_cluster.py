@@ -1,4 +1,4 @@
-"""Sharded cores wired by hand, as ``raft_cluster`` does with plain ones."""
+"""A scripted sharded cluster, like the one in ``raft_cluster``."""
 
 from collections.abc import Callable
 
@@ -12,12 +12,12 @@ from replication.protocol import NodeId, Response
 from replication.v1 import storage_pb2
 from tests.support.harness.raft_cluster import MS, Cluster, get, put
 
-# Nothing happens by itself: no range is divided, moved or put to sleep.
+# No automatic splits, leader balancing or sleep.
 STILL = ShardedSettings(split_rate=0, balance_ns=0, sleep_after_ns=0)
 
 
 class ShardedCluster(Cluster):
-    """Nodes n1 to nN; nothing moves unless the test says so."""
+    """Nodes n1 to nN; messages and time advance only when the test says so."""
 
     cores: dict[NodeId, ShardedCore]  # type: ignore[assignment]
     message_type = sharded_pb2.ShardedMessage
@@ -29,42 +29,44 @@ class ShardedCluster(Cluster):
         core_type: type[ShardedCore] = ShardedCore,
         spares: int = 0,
     ) -> None:
-        # What of a joined message comes through, by receiver.
+        # Which parts of a batched message are delivered, by receiver.
         self.hears: Callable[[NodeId, sharded_pb2.GroupMessage], bool] = lambda *_: True
         self.hears_step: Callable[[NodeId, sharded_pb2.Transaction], bool] = lambda *_: True
         super().__init__(size, settings, core_type, spares=spares)  # type: ignore[arg-type]
 
     def receive(self, node: NodeId, sender: NodeId, message: Message, flush: bool = True) -> None:
-        assert isinstance(message, sharded_pb2.ShardedMessage), "they speak so"
-        heard = sharded_pb2.ShardedMessage()
-        heard.CopyFrom(message)
-        del heard.groups[:]
-        heard.groups.extend(each for each in message.groups if self.hears(node, each))
-        del heard.transactions[:]
-        heard.transactions.extend(
-            each for each in message.transactions if self.hears_step(node, each)
+        assert isinstance(message, sharded_pb2.ShardedMessage), "expected a ShardedMessage"
+        filtered = sharded_pb2.ShardedMessage()
+        filtered.CopyFrom(message)
+        del filtered.groups[:]
+        filtered.groups.extend(
+            envelope for envelope in message.groups if self.hears(node, envelope)
         )
-        super().receive(node, sender, heard, flush)
+        del filtered.transactions[:]
+        filtered.transactions.extend(
+            step for step in message.transactions if self.hears_step(node, step)
+        )
+        super().receive(node, sender, filtered, flush)
 
     def group(self, node: NodeId, name: str = "") -> Group:
         """Return a group as ``node`` has it."""
         found = self.cores[node].groups.named(name)
-        assert found is not None, f"{node} has not heard of {name!r}"
+        assert found is not None, f"{node} does not know group {name!r}"
         return found
 
     def leads(self, name: str = "") -> list[NodeId]:
-        """Return who leads a group."""
+        """Return the nodes that consider themselves the leader of a group."""
         found = [(node, core.groups.named(name)) for node, core in self.cores.items()]
         return [node for node, group in found if group is not None and group.core.leader]
 
     def move(self, name: str, to: NodeId) -> None:
-        """Let ``to`` lead a range."""
+        """Transfer the leadership of a range to ``to``."""
         [leader] = self.leads(name)
-        leads = self.group(leader, name)
-        term = leads.core.replica.term
-        asks = raft_pb2.RaftMessage(term=term, timeout_now=raft_pb2.TimeoutNow())
+        group = self.group(leader, name)
+        term = group.core.replica.term
+        timeout_now = raft_pb2.RaftMessage(term=term, timeout_now=raft_pb2.TimeoutNow())
         message = sharded_pb2.ShardedMessage(life=1)
-        message.groups.add(group=name, message=asks)
+        message.groups.add(group=name, message=timeout_now)
         self.receive(to, leader, message)
         self.run(100 * MS)
         assert self.leads(name) == [to]
@@ -78,7 +80,7 @@ class ShardedCluster(Cluster):
         self._perform(node, self.cores[node].flush(self.now))
 
     def run(self, duration_ns: int, without: frozenset[NodeId] = frozenset()) -> None:
-        """Let time pass for everybody but ``without``, whom nothing reaches either."""
+        """Advance time; the nodes in ``without`` are paused and unreachable."""
         until_ns = self.now_ns + duration_ns
         while self.now_ns < until_ns:
             self.pass_time(5 * MS)
@@ -86,7 +88,7 @@ class ShardedCluster(Cluster):
                 wake_ns = self.cores[node].wake_at()
                 if node not in without and wake_ns is not None and wake_ns <= self.now_ns:
                     self.wake(node)
-            self.settle(lambda each: not without.isdisjoint((each.sender, each.to)))
+            self.settle(lambda envelope: not without.isdisjoint((envelope.sender, envelope.to)))
 
     def write(self, node: NodeId, key: str, value: bytes, sequence: int) -> object:
         return self.answer(node, put(key, value, sequence=sequence))
@@ -97,8 +99,8 @@ class ShardedCluster(Cluster):
 
 
 def told(result: Response | OperationError) -> list[bytes] | str:
-    """Return what a read says: values, or the name of an error."""
+    """Return the values of a read, or the name of its error."""
     if isinstance(result, OperationError):
         return result.reason
-    assert isinstance(result, storage_pb2.GetResponse), "it was a read"
-    return [each.value for each in result.versions]
+    assert isinstance(result, storage_pb2.GetResponse), "expected a GetResponse"
+    return [version.value for version in result.versions]

@@ -33,9 +33,10 @@ TOO_LARGE = ("etcdserver: request is too large", "grpc: received message larger 
 class EtcdSettings:
     """The timing of elections, with the defaults of etcd."""
 
-    heartbeat_ns: int = setting(100 * MILLISECOND_NS, "how often a leader sends a heartbeat")
+    heartbeat_ns: int = setting(100 * MILLISECOND_NS, "interval between the leader's heartbeats")
     election_timeout_ns: int = setting(
-        1000 * MILLISECOND_NS, "shortest silence after which a follower stands for election"
+        1000 * MILLISECOND_NS,
+        "minimum time without a heartbeat before a follower starts an election",
     )
 
     def problems(self, members: int) -> Iterable[str]:
@@ -60,12 +61,14 @@ class Etcd(Engine):
         disk_mb=125,
         start_s=1,
     )
-    cannot: ClassVar = {"wipe": "a member without its log does not start where it had one before"}
-    failover = "Its members elect a leader."
+    cannot: ClassVar = {
+        "wipe": "a member that has lost its log cannot restart under the same identity"
+    }
+    failover = "The members elect a new leader."
     ports = CLIENT_PORT, PEER_PORT
     doors = (CLIENT_PORT,)
     accepts = "user", "password_from", "tls"
-    lapses = "Leases that it did not renew in that time are gone."
+    lapses = "Any lease that was not renewed during that time has expired."
 
     def __init__(self, settings: EtcdSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -76,7 +79,7 @@ class Etcd(Engine):
     @classmethod
     def synced(cls, settings: EtcdSettings) -> Synced:
         page = "https://etcd.io/docs/v3.5/learning/api_guarantees/"
-        return Synced(0, "no setting changes that", page)
+        return Synced(0, "not configurable", page)
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         peers = {
@@ -242,7 +245,7 @@ class Etcd(Engine):
             request.success.add(put=put)
         response = await self._call(host, "KV/Txn", request, etcd_pb2.EtcdTransactionResponse)
         if not response.succeeded:
-            raise Conflict("a key holds another value")
+            raise Conflict("a key has a different value")
         results = [result.range.kvs for result in response.responses[: len(asked.reads)]]
         return [Held(pairs[0].value.decode()) if pairs else None for pairs in results]
 

@@ -58,19 +58,21 @@ FLUSHED = "https://mariadb.com/docs/server/ref/mdb/system-variables/innodb_flush
 class GaleraSettings:
     """Settings for failure detection, retries, read consistency, durability and isolation."""
 
-    silence_ns: int = setting(SECOND_NS, "after which a node is suspected (evs.suspect_timeout)")
+    silence_ns: int = setting(
+        SECOND_NS, "time without a response before a node is suspected (evs.suspect_timeout)"
+    )
     retries: int = setting(
-        1, "how often a node repeats a write that came second (wsrep_retry_autocommit)"
+        1, "how many times a node retries a write that lost a conflict (wsrep_retry_autocommit)"
     )
     sync_reads: bool = setting(
-        False, "whether a read waits for all writes that were acknowledged (wsrep_sync_wait)"
+        False, "whether a read waits until all acknowledged writes are applied (wsrep_sync_wait)"
     )
     synced: int = setting(
         1,
         "when a write is synced to disk: 1 before it is acknowledged, 0 and 2 every second "
         "(innodb_flush_log_at_trx_commit)",
     )
-    isolation: Isolation = setting(SHIPPED, "level of its transactions (transaction_isolation)")
+    isolation: Isolation = setting(SHIPPED, "transaction isolation level (transaction_isolation)")
 
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each invalid setting."""
@@ -102,7 +104,7 @@ class Galera(Engine):
         disk_mb=100,
         start_s=12,
     )
-    failover = "Every node takes writes, so there is no failover."
+    failover = "Every node accepts writes, so there is no failover."
     ports = GROUP_PORT, CATCH_UP_PORT
     doors = (PORT,)
     accepts = "user", "password_from", "tls", "tls.verify"
@@ -263,7 +265,7 @@ class Galera(Engine):
         self._connections.close(host.node)
         status = await self.status(host)
         if not status.serving:
-            raise ConnectionError(f"{host.node} is not in the cluster yet")
+            raise ConnectionError(f"{host.node} has not joined the cluster yet")
         self._positions.pop(host.node, None)
         if self._founder == host.node:
             self._founder = ""
@@ -299,7 +301,7 @@ class Galera(Engine):
             return await self._connections.use(host, work)
         except MySQLError as error:
             if error.args[0] in SECOND:
-                raise Conflict("another write of the key was first") from None
+                raise Conflict("a concurrent write to the key committed first") from None
             if error.args[0] == NOT_PREPARED:
                 raise QuorumUnreachable(len(self.hosts) // 2 + 1, 0) from None
             raise
@@ -402,12 +404,12 @@ def _group_address(host: Host) -> str:
 
 def promises(settings: GaleraSettings, members: int) -> Promises:
     """Return Galera's guarantees with these settings."""
-    fresh = "" if settings.sync_reads else " A read may be older than the last write."
-    second = "repeated, and refused if it comes second again" if settings.retries else "refused"
+    fresh = "" if settings.sync_reads else " Reads may be stale."
+    second = "retried, and aborted if it conflicts again" if settings.retries else "aborted"
     isolation = KEEPS[settings.isolation]
     return Promises(
-        f"Every node takes writes. Of two writes of a key at once the second one is {second}. An "
-        f"acknowledged write survives the loss of any minority of the nodes.{fresh} "
+        f"Every node accepts writes. Of two concurrent writes to a key, the second is {second}. "
+        f"An acknowledged write survives the loss of any minority of the nodes.{fresh} "
         f"{KEPT[isolation]}",
         one_order=True,
         durable=True,

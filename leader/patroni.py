@@ -26,8 +26,10 @@ USERS = {role: {"username": "lab"} for role in ("superuser", "replication", "rew
 class PatroniSettings:
     """Patroni's settings, with its own defaults except that replication is synchronous."""
 
-    sync: bool = setting(True, "whether a standby has to have a write before it is acknowledged")
-    ttl_ns: int = setting(30 * SECOND_NS, "silence after which a primary is replaced")
+    sync: bool = setting(True, "whether a standby must confirm a write before it is acknowledged")
+    ttl_ns: int = setting(
+        30 * SECOND_NS, "lifetime of the leader key; when it expires, a standby is promoted"
+    )
     isolation: Isolation = setting(SHIPPED, ISOLATION)
 
     def problems(self, members: int) -> Iterable[str]:
@@ -121,7 +123,7 @@ def promises(settings: PatroniSettings, members: int) -> Promises:
     durability = (
         "An acknowledged write survives a failover."
         if settings.sync
-        else "A failover loses the acknowledged writes that the new primary had not got."
+        else "A failover loses acknowledged writes that had not reached the new primary."
     )
     isolation = KEEPS[settings.isolation]
     return Promises(

@@ -52,13 +52,13 @@ class PostgresqlSettings:
     """Settings for synchronous replication, failure detection, durability and isolation."""
 
     copies: int | None = setting(
-        None, "standbys that a write waits for; by default 1 with 3 nodes, 2 with 5", 1
+        None, "number of standbys that must confirm a write; default: 1 with 3 nodes, 2 with 5", 1
     )
     failover_after_ns: int = setting(
-        SECOND_NS, "how long standbys are without a primary before one leads"
+        SECOND_NS, "how long the primary must be unreachable before a standby is promoted"
     )
     synced: bool = setting(
-        True, "whether a write is on disks before it is acknowledged (synchronous_commit)"
+        True, "whether a write is synced to disk before it is acknowledged (synchronous_commit)"
     )
     isolation: Isolation = setting(isolated.SHIPPED, isolated.ISOLATION)
 
@@ -109,9 +109,9 @@ class Postgresql(Server):
         timeout_s = settings.failover_after_ns / SECOND_NS
         self._monitor = Monitor(next(iter(hosts)), len(hosts), self._copies, timeout_s)
         self.failover = (
-            "It leaves a failover to its operator, here a monitor of ours that promotes a standby "
-            f"{timeout_s:g} s after most have lost the primary. It can't stop a primary that is "
-            "cut off, so reads there may be old."
+            f"PostgreSQL has no automatic failover; our monitor promotes a standby {timeout_s:g} "
+            "s after a majority has lost contact with the primary. The monitor cannot fence an "
+            "isolated primary, so reads there may be stale."
         )
         self._formed = False
         self._left_behind: set[str] = set()  # nodes to rebuild from a base backup at next start
@@ -186,7 +186,7 @@ class Postgresql(Server):
         """Raise CommandFailed unless the primary is promoted and reachable from this node."""
         primary = self.hosts[self._monitor.primary]
         if primary.node not in self._seen or not self._seen[primary.node].leads:
-            raise CommandFailed(f"{primary.node} does not lead yet")
+            raise CommandFailed(f"{primary.node} has not been promoted yet")
         await host.run("pg_isready", *self._reaches(primary), "--timeout", "1")
 
     def _reaches(self, host: Host) -> tuple[str, ...]:
@@ -300,11 +300,11 @@ def promises(settings: PostgresqlSettings, members: int) -> Promises:
     durability = (
         "An acknowledged write survives a failover"
         if durable
-        else "A failover loses the acknowledged writes that the new primary had not got"
+        else "A failover loses acknowledged writes that had not reached the new primary"
     )
     isolation = isolated.KEEPS[settings.isolation]
     return Promises(
-        f"{durability}. A primary that is cut off goes on answering reads. {KEPT[isolation]}",
+        f"{durability}. An isolated primary keeps serving reads. {KEPT[isolation]}",
         one_order=True,
         durable=durable,
         synced=settings.synced,

@@ -12,7 +12,7 @@ from replication.engines.open_transactions import Decide, Found, OpenTransaction
 from replication.engines.transaction import Isolation, Transaction
 from replication.errors import Conflict, InvalidRequest, NotLeader
 
-ISOLATION = "level of its transactions (default_transaction_isolation)"
+ISOLATION = "transaction isolation level (default_transaction_isolation)"
 SHIPPED = Isolation.READ_COMMITTED
 KEEPS = {
     Isolation.READ_COMMITTED: "read-committed",

@@ -32,7 +32,10 @@ PING_S = 1.0  # interval at which a Sentinel pings the master
 # ten times a second. Until it connects, the new master counts as unresponsive while the votes
 # against the old one still apply (sentinel.c: sentinelReconnectInstance, sentinelResetMaster).
 UNHEARD_NS = 1100 * MILLISECOND_NS
-HASTY = "With so short a timeout they may replace the new master too, and lose what it has taken."
+HASTY = (
+    "With such a short timeout, they may also replace the new master and lose the writes that it "
+    "has accepted."
+)
 
 
 @dataclass(frozen=True, slots=True)
@@ -41,12 +44,13 @@ class RedisSettings(ServerSettings):
 
     down_after_ns: int = setting(
         1500 * MILLISECOND_NS,
-        "silence after which a master counts as dead; up to 1.1s a new one may, too",
+        "time without a response before a master is considered down; at 1.1s or less, a newly "
+        "promoted master may be considered down too",
     )
     rejoins: bool = setting(
         True,
-        "a master that comes back is told whom to follow; else its Sentinels do that 10 s later, "
-        "and what it takes until then is lost",
+        "whether a restarted master rejoins as a replica at once; otherwise the Sentinels "
+        "reconfigure it after 10 s, and the writes that it accepts until then are lost",
     )
 
 
@@ -58,7 +62,10 @@ class RedisClusterSettings(ServerSettings):
         """Yield a message for each invalid setting."""
         yield from ServerSettings.problems(self, members)
         if members < MEMBERS_MIN:
-            yield f"down_after is for {members} nodes, expected cluster.nodes = {MEMBERS_MIN}"
+            yield (
+                f"Redis Cluster needs at least {MEMBERS_MIN} nodes, but cluster.nodes is "
+                f"{members}; add --set cluster.nodes={MEMBERS_MIN}"
+            )
 
 
 class Redis(Server):
@@ -67,7 +74,7 @@ class Redis(Server):
     product = "Redis"
     doors = PORT, SENTINEL_PORT
     accepts = (*Server.accepts, "sentinels")
-    failover = "Its Sentinels promote a replica."
+    failover = "The Sentinels promote a replica."
 
     def __init__(self, settings: RedisSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -150,7 +157,7 @@ class Redis(Server):
     def changed(self) -> Iterable[tuple[str, object, object]]:
         yield "down-after-milliseconds", seconds(self.settings.down_after_ns), "30 s"
         yield from super().changed()
-        yield "REPLICAOF for a former master", "at its start" if self.settings.rejoins else "", ""
+        yield "REPLICAOF for a former master", "at startup" if self.settings.rejoins else "", ""
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         master = self._master(host)
@@ -176,7 +183,9 @@ class Redis(Server):
         # switched to another one and stayed with it:
         # https://redis.io/docs/latest/develop/reference/sentinel-clients/
         if (await self.status(host)).term < latest:
-            raise ConnectionError(f"the Sentinel of {host.node} has not heard who is the master")
+            raise ConnectionError(
+                f"the Sentinel on {host.node} has not learned the current master yet"
+            )
 
     async def _find(self, host: Host, sentinel: Any) -> None:
         """Look up the name of this cluster's master; one Sentinel may monitor several."""
@@ -184,8 +193,8 @@ class Redis(Server):
         try:
             masters = await sentinel.sentinel_masters()
         except Exception as error:  # any driver error
-            hint = "if there is none, write sentinels = {} into the file"
-            raise ConnectionError(f"no Sentinel answers at {endpoint}: {error}; {hint}") from None
+            hint = "if the cluster has no Sentinels, add sentinels = {} to the site file"
+            raise ConnectionError(f"no Sentinel responds at {endpoint}: {error}; {hint}") from None
         addresses = {name: f"{master['ip']} {master['port']}" for name, master in masters.items()}
         names = [name for name, address in addresses.items() if address in self._nodes]
         if not names:
@@ -194,7 +203,8 @@ class Redis(Server):
                 or "no master"
             )
             raise ConnectionError(
-                f"the Sentinel at {endpoint} knows {known}, and none of the nodes"
+                f"the Sentinel at {endpoint} monitors {known}, but none of the nodes in the site "
+                "file"
             )
         self._name = names[0]
 
@@ -246,8 +256,10 @@ class RedisCluster(Server):
     and the others only vote.
     """
 
-    cannot: ClassVar = {"wipe": "a node that comes back without its files is unknown to the others"}
-    failover = "Its masters elect a replica."
+    cannot: ClassVar = {
+        "wipe": "the other nodes do not recognize a node that restarts without its files"
+    }
+    failover = "The masters elect a replica as the new master."
     doors = (PORT,)
     _to_read = ("READONLY",)
 
@@ -329,9 +341,8 @@ def in_order(hosts: Sequence[Host]) -> list[Host]:
 def promises(settings: ServerSettings, members: int) -> Promises:
     """Return Redis's documented guarantees."""
     return Promises(
-        "A failover loses the acknowledged writes that the new master had not got, and a master "
-        "that is cut off goes on acknowledging for a while. Transactions happen one after the "
-        "other.",
+        "A failover loses acknowledged writes that had not reached the new master, and an "
+        "isolated master keeps acknowledging writes for a while. Transactions execute serially.",
         one_order=True,
         fresh=True,
         converges=True,

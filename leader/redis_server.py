@@ -25,11 +25,11 @@ RENEWED_MS = 1000  # how long to wait for replicas to apply a FLUSHALL
 # "" for a missing key, and otherwise has the prefix "=".
 SWAP = """
 local checks = tonumber(ARGV[1])
-for each = 1, checks do
-  local old = ARGV[each + 1]
-  if redis.call('GET', KEYS[each]) ~= (old ~= '' and string.sub(old, 2)) then return 0 end
+for i = 1, checks do
+  local old = ARGV[i + 1]
+  if redis.call('GET', KEYS[i]) ~= (old ~= '' and string.sub(old, 2)) then return 0 end
 end
-for each = checks + 1, #KEYS do redis.call('SET', KEYS[each], ARGV[each + 1]) end
+for i = checks + 1, #KEYS do redis.call('SET', KEYS[i], ARGV[i + 1]) end
 return 1
 """
 PACKAGE = Package(
@@ -62,9 +62,9 @@ class ServerSettings:
     """Failure detection timeout, replicas that a write waits for, and fsync policy."""
 
     down_after_ns: int = setting(
-        1000 * MILLISECOND_NS, "silence after which a master counts as dead"
+        1000 * MILLISECOND_NS, "time without a response before a master is considered down"
     )
-    copies: int = setting(0, "replicas that a write waits for (WAIT)")
+    copies: int = setting(0, "number of replicas that must confirm a write (WAIT)")
     synced: Sync = setting(Sync.EVERYSEC, "when a write is synced to disk (appendfsync)")
 
     def problems(self, members: int) -> Iterable[str]:
@@ -237,7 +237,7 @@ class Server(Engine):
         expected = ["" if text is None else f"={text}" for text in asked.checks.values()]
         arguments = (len(keys), *keys, len(expected), *expected, *asked.writes.values())
         if not await self._ask(host, "EVAL", SWAP, *arguments):
-            raise Conflict("a key holds another value")
+            raise Conflict("a key has a different value")
         return ()
 
     async def _ask(self, host: Host, *command: object) -> Any:

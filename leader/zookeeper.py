@@ -34,7 +34,8 @@ class ZookeeperSettings:
     """The failure detection timeout between members."""
 
     silence_ns: int = setting(
-        1000 * 1_000_000, "after which leader and followers part (tickTime times syncLimit)"
+        1000 * 1_000_000,
+        "time without a response before leader and follower disconnect (tickTime times syncLimit)",
     )
 
     def problems(self, members: int) -> Iterable[str]:
@@ -66,10 +67,10 @@ class Zookeeper(Engine):
         memory_mb=80,
         start_s=5,
     )
-    failover = "Its members elect a leader."
+    failover = "The members elect a new leader."
     ports = PEER_PORT, ELECTION_PORT
     doors = (CLIENT_PORT,)
-    lapses = "Sessions with a shorter timeout are gone, and what was ephemeral in them."
+    lapses = "Sessions with a shorter timeout have expired, and their ephemeral znodes are deleted."
 
     def __init__(self, settings: ZookeeperSettings, hosts: Mapping[str, Host]) -> None:
         super().__init__(settings, hosts)
@@ -146,8 +147,8 @@ class Zookeeper(Engine):
 
     def how_to_forget(self, prefix: str) -> str:
         children = "$(zkCli.sh ls / | tail -1 | tr -d '[],')"
-        delete = f"case $each in {quote(prefix, safe='')}*) zkCli.sh deleteall /$each;; esac"
-        return f"for each in {children}; do {delete}; done"
+        delete = f"case $znode in {quote(prefix, safe='')}*) zkCli.sh deleteall /$znode;; esac"
+        return f"for znode in {children}; do {delete}; done"
 
     async def close(self) -> None:
         for client in self._clients.values():
@@ -223,7 +224,9 @@ class Zookeeper(Engine):
         """Reject a request above the default size limit; an attached cluster may allow more."""
         size = FRAME_BYTES + len(_path(key)) + len(text.encode())
         if self.site is None and size > REQUEST_BYTES_MAX:
-            message = f"the request has {size} bytes, jute.maxbuffer is {REQUEST_BYTES_MAX}"
+            message = (
+                f"the request has {size} bytes, but jute.maxbuffer allows only {REQUEST_BYTES_MAX}"
+            )
             raise InvalidRequest(message)
 
     async def read(
@@ -271,7 +274,7 @@ class Zookeeper(Engine):
             return [None if znode is None else Held(znode[0]) for znode in znodes.values()]
         texts = {key: None if znode is None else znode[0] for key, znode in znodes.items()}
         if any(texts[key] != old for key, old in asked.checks.items()):
-            raise Conflict("a key holds another value")
+            raise Conflict("a key has a different value")
 
         def commit(client: Any) -> Any:
             multi = client.transaction()
@@ -308,8 +311,8 @@ def promises(settings: ZookeeperSettings, members: int) -> Promises:
     """Return ZooKeeper's documented guarantees."""
     return Promises(
         "Writes are linearizable, and an acknowledged write survives the loss of any minority of "
-        "the nodes. A read may be older than the last write. Transactions write all or nothing, "
-        "and read each key by itself.",
+        "the nodes. Reads may be stale. Transactions write atomically, but read each key "
+        "separately.",
         one_order=True,
         durable=True,
         converges=True,

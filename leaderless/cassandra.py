@@ -56,7 +56,7 @@ class CassandraSettings:
     """Replication factor, read and write quorums (QUORUM by default), and commit log syncing."""
 
     n: int = setting(3, "replicas of each key (N, the replication factor)")
-    r: int = setting(2, "replicas that a read waits for (R): ONE is 1, QUORUM 2, ALL N")
+    r: int = setting(2, "replicas that a read waits for (R): 1 is ONE, 2 is QUORUM, N is ALL")
     w: int = setting(2, "replicas that a write waits for (W)")
     synced: Sync = setting(Sync.PERIODIC, "when a write is synced to disk (commitlog_sync)")
 
@@ -88,8 +88,8 @@ class Cassandra(Engine):
         disk_mb=50,
         start_s=20,
     )
-    failover = "Every node takes writes, so there is no failover."
-    cannot: ClassVar = {"wipe": "a node without its files does not start where it had some before"}
+    failover = "Every node accepts writes, so there is no failover."
+    cannot: ClassVar = {"wipe": "a node that has lost its files cannot restart at the same address"}
     ports = (PEER_PORT,)
     doors = (PORT,)
     accepts = "user", "password_from"
@@ -395,8 +395,8 @@ def promises(settings: CassandraSettings, members: int) -> Promises:
     overlap = settings.r + settings.w > settings.n
     sees = "A read sees every write" if overlap else "A read may miss a write"
     return Promises(
-        f"{sees} acknowledged before it. Of two writes at once the one with the later clock stays. "
-        "A batch arrives as a whole in the end, and may be seen in part until then.",
+        f"{sees} acknowledged before it. Of two concurrent writes, the later timestamp wins. A "
+        "batch is eventually applied in full, but reads may see part of it until then.",
         durable=True,
         synced=settings.synced is Sync.BATCH,
         fresh=overlap,

@@ -57,9 +57,9 @@ _ROLES = {
 class RaftosSettings:
     """The names and defaults of ``raftos.conf``."""
 
-    heartbeat_interval_ns: int = setting(300_000_000, "how often a leader sends a heartbeat")
+    heartbeat_interval_ns: int = setting(300_000_000, "interval between the leader's heartbeats")
     step_down_missed_heartbeats: int = setting(
-        5, "heartbeats without a majority before a leader steps down"
+        5, "heartbeats without a majority response before the leader steps down"
     )
     election_interval_spread: int = setting(
         3, "ratio of the longest to the shortest election timeout"
@@ -69,7 +69,7 @@ class RaftosSettings:
         """Yield a message for each invalid setting, and one if raftos is not installed."""
         if find_spec("raftos") is None:
             how = "uv sync --extra raftos, or pip install --no-deps raftos==0.2.6 msgpack"
-            yield f"heartbeat_interval: raftos is not installed, expected {how}"
+            yield f"the raftos package is not installed; run {how}"
         for name in ("heartbeat_interval_ns", "step_down_missed_heartbeats"):
             value = getattr(self, name)
             if value < 1:
@@ -85,8 +85,8 @@ class RaftosSettings:
 def promises(settings: RaftosSettings, members: int) -> Promises:
     """Return the guarantees that raftos claims, which are those of Raft."""
     return Promises(
-        "An implementation of Raft, by its own description: reads and writes would be "
-        "linearizable and survive the loss of any minority of the nodes.",
+        "raftos claims to implement Raft, so reads and writes should be linearizable, and "
+        "acknowledged writes should survive the loss of any minority of the nodes.",
         one_order=True,
         durable=True,
         fresh=True,
@@ -133,7 +133,7 @@ def load(folder: Path, settings: RaftosSettings) -> tuple[Any, Any]:
         from raftos.serializers import JSONSerializer
         from raftos.state import State
     except ImportError as error:
-        raise ConfigError([f"raftos cannot be loaded ({error}): uv sync --extra raftos"]) from None
+        raise ConfigError([f"cannot import raftos ({error}); run uv sync --extra raftos"]) from None
     config.configure(
         {
             "log_path": str(folder),
@@ -187,7 +187,7 @@ class RaftosCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """Errors in raftos are logged, as they would be in a datagram callback."""
-        assert isinstance(message, raftos_pb2.RaftosDatagram), "of this backend"
+        assert isinstance(message, raftos_pb2.RaftosDatagram), "peers send only raftos datagrams"
         data = self._serializer.unpack(message.data)
         data["sender"] = (sender, PORT)
         if data.get("type") == "append_entries":
@@ -205,7 +205,7 @@ class RaftosCore:
         if isinstance(body, storage_pb2.GetRequest):
             return [Reply(request_id, self._read(body))]
         if not isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest):
-            return [Reply(request_id, InvalidRequest("raftos puts and deletes, nothing else"))]
+            return [Reply(request_id, InvalidRequest("raftos supports only get, put and delete"))]
         if not self._leads():
             return [Reply(request_id, self._not_leader())]
         self._writes.append((request_id, request))
@@ -282,7 +282,9 @@ class RaftosCore:
 
     async def _write(self, request_id: RequestId, request: Request) -> None:
         body = request.body
-        assert isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest), "checked"
+        assert isinstance(body, storage_pb2.PutRequest | storage_pb2.DeleteRequest), (
+            "only puts and deletes are queued"
+        )
         index, term = self._state.log.last_log_index + 1, self._state.storage.term
         await self._state_type.set_value(body.key, _record(body))
         self._writes.popleft()
@@ -297,7 +299,7 @@ class RaftosCore:
             needed = len(self._membership.members) // 2 + 1
             self._reply(request_id, QuorumTimeout(1, needed))
         else:
-            self._reply(request_id, Overloaded("the write before it has not ended yet"))
+            self._reply(request_id, Overloaded("the previous write is still in progress"))
 
     def _reply(self, request_id: RequestId, result: StorageResponse | OperationError) -> None:
         if request_id in self._open:

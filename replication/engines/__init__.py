@@ -1,40 +1,18 @@
 """Adapters that run real databases under the same scenarios as the built-in clusters.
 
-    engine        ``Engine``, the interface that each database adapter implements
-    template      a complete example adapter, which ``replication new --database`` copies
-    databases     ``Databases``, a ``replication.system.System`` built on an engine
-    commands      runs a subprocess to completion
-    processes     starts, pauses and kills the processes of a node, with evidence of each action
-    network       a network namespace per node, without root, and network fault injection
-    proxy         partitions through a TCP proxy, where namespaces are unavailable
-    disk          a FUSE file system that can lose unsynced writes
-    power         manages one such disk per node
-    work          translates storage API requests into reads and writes of strings
-    transaction   multi-key transactions and isolation levels
-    open_transactions   transactions that stay open from a client's reads to its writes
-    packages      finds and downloads database programs
-    java          finds a suitable Java version and writes its trust store
-    requirements  checks the prerequisites before a run
-    room          the subprocess in which a run with real databases executes
-
-For applications that use a database directly (``replication.testing``, ``replication up``):
-
-    streets       allocates addresses and ports to each cluster
-    doors         TCP proxy between applications and nodes
-    story         timeline of the faults and of the application's reaction
-    exposed       a cluster with its client proxy and its fault commands
-    keeper        the cluster daemon, which owns that cluster
-    orders        startup arguments and control messages of the daemon
-    kept          the daemon's client: starts, controls and stops it
-    by_hand       uses that client for ``up``, ``status``, ``kv`` and ``fault``
-
-For attached clusters, which are already running (``--leader attach:shop.toml``):
-
-    site          the site file, which describes such a cluster
-    sites         generates a site file from Compose, Kubernetes or a list of SSH hosts
-    attach        injects faults with the site file's commands
-    cuts          translates network partitions into those commands
-    guest         runs a scenario there and cleans up afterwards
+    engine             ``Engine``, the interface that each database adapter implements
+    template           a complete example adapter, which ``replication new --database`` copies
+    system             runs a database cluster as a ``replication.system.System``
+    kv_adapter         translates storage API requests into reads and writes of strings
+    transaction        multi-key transactions and isolation levels
+    open_transactions  transactions that stay open from a client's reads to its writes
+    commands           runs a subprocess to completion
+    run_process        the subprocess in which a run with real databases executes
+    install/           finds and downloads database programs, and checks prerequisites
+    sandbox/           node processes, addresses, network namespaces and the partition proxy
+    disk/              a FUSE file system per node that can lose unsynced writes
+    attach/            runs on clusters that are already running (``--leader attach:shop.toml``)
+    attach/discovery/  generates their site files from Compose, Kubernetes or SSH hosts
 
 To add a database, write one file such as ``leader/etcd.py``:
 
@@ -46,21 +24,22 @@ To add a database, write one file such as ``leader/etcd.py``:
    Other nodes connect to ``host.address``. ``prepare(host)`` writes files and runs setup commands
    (``await host.run("initdb", ...)``); it is called before every start, so check what already
    exists. Setup that needs all nodes to respond belongs in ``form``. Prefix a program that refuses
-   to run as root with ``not_root()``.
+   to run as root with ``non_root_prefix()``.
    ``ports`` lists the ports for traffic between nodes. If it is set, the nodes can also run
    without namespaces, with a proxy between them.
 3. ``connect(host)`` opens a connection and sends a request; after every start of a node it is
-   retried until it succeeds. ``status(host)`` reports the role and the leader. ``Connections``
-   pools connections that handle one request at a time; ``called_back`` awaits a threaded driver.
+   retried until it succeeds. ``status(host)`` reports the role and the leader. ``ConnectionPool``
+   pools connections that handle one request at a time; ``await_callback`` awaits a threaded driver.
 4. ``read``, ``write`` and ``swap`` send one operation to one node, once: no retries, and no
    timeout, which the caller enforces. Raise ``NotLeader``, ``Unreachable`` and similar errors only
    if the operation certainly had no effect; let all other driver errors propagate. If the database
    has transactions, ``transact`` executes one, and ``promises`` declares the documented isolation
    level. By default ``swap`` is a transaction too; override it if the database has a shorter way.
 5. ``failover`` describes how a leader is replaced, and ``changed`` lists the non-default settings
-   that affect the results. Reports print both under each table. ``synced`` says when a write
-   reaches the disk; a setting of that name changes this, and defaults to the database's default.
-   With ``doors``, ``url`` and ``renew``, external applications can use the database too.
+   that affect the results. Reports print both under each table; without ``changed``, they say
+   nothing about settings. ``synced`` says when a write reaches the disk; a setting of that name
+   changes this, and defaults to the database's default. With ``client_ports``, ``url`` and
+   ``reset_database``, external applications can use the database too.
 6. A frozen dataclass holds the settings, ``promises`` returns the guarantees for those settings,
    and ``backend`` combines everything. Add an entry point to the group ``replication.backends`` in
    ``pyproject.toml``: ``NAME = "leader.NAME:backend"``; ``uv sync`` registers it.

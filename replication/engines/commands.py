@@ -51,7 +51,7 @@ async def run_to_end(
     finally:
         if process.returncode is None:  # the caller was cancelled
             await _kill(process)
-    assert process.returncode is not None, "it has ended"
+    assert process.returncode is not None, "the process has exited"
     return Ended(
         process.returncode, stdout.decode(errors="replace"), stderr.decode(errors="replace")
     )

@@ -18,6 +18,7 @@ from replication.engines.commands import run_to_end
 from replication.engines.sandbox.namespaces import namespaces
 from replication.engines.transaction import Transaction
 from replication.errors import Conflict, ReplicationError, Unreachable
+from replication.system import NodeFailed
 from replication.v1 import control_pb2, storage_pb2
 
 if TYPE_CHECKING:
@@ -31,8 +32,8 @@ LOG_FILE = "node.log"
 OPENED_AT_ONCE = 4  # concurrent connection attempts per node
 WORDS_MAX = 300  # characters of a failed command's output that an error includes
 OWN_DISKS = (
-    "Its disks are simulated and answer a sync at once: its latencies compare only with those of "
-    "others on such disks."
+    "Its disks are simulated and sync instantly, so compare its latencies only with other runs "
+    "on simulated disks."
 )
 # Logback configuration that sends a Java server's output to its node's log.
 LOGBACK = """<configuration>
@@ -52,6 +53,16 @@ def not_root() -> tuple[str, ...]:
 
 class CommandFailed(ReplicationError):
     """A setup or maintenance command of a node failed."""
+
+
+class NodeExited(NodeFailed):
+    """A process of a node exited unexpectedly; its log has the details."""
+
+    def __init__(self, node: str, reason: str, log_path: Path, log_tail: str = "") -> None:
+        """``reason`` is a complete sentence; ``log_tail`` is appended to the message as it is."""
+        super().__init__(node, f"{reason}; see {log_path}{log_tail}")
+        self.reason = reason
+        self.log_path = log_path
 
 
 @dataclass(frozen=True, slots=True, kw_only=True)
@@ -129,7 +140,8 @@ class Synced:
         """Return the sync policy as a sentence for reports."""
         late = f"{self.within_s:g} s"
         when = (
-            f"up to {late} after it is acknowledged, so a power cut takes up to {late} of writes"
+            f"up to {late} after it is acknowledged, so up to {late} of writes are lost on power "
+            "loss"
             if self.within_s
             else "before it is acknowledged"
         )
@@ -300,7 +312,8 @@ class Engine(ABC):
         """Yield (name, value, default) for each setting that affects the results of a run.
 
         Include everything that ``commands`` and ``prepare`` tune for a short run. Reports omit
-        settings that are at their default.
+        settings that are at their default. If an adapter does not override this method, its
+        settings are unknown and reports say nothing about them.
         """
         return ()
 
@@ -310,19 +323,21 @@ class Engine(ABC):
         ``disks``: the nodes use simulated disks (``replication.engines.disk``).
         """
         changed = [
-            f"{name} {value} (default {default or 'none'})"
+            f"{name} {value} (default {'none' if default == '' else default})"
             for name, value, default in self.changed()
             if value != default
         ]
-        settings_text = (
-            f"Set: {', '.join(changed)}."
-            if changed
-            else "What decides these figures is at its default."
-        )
+        if changed:
+            settings_text = f"Non-default settings: {', '.join(changed)}."
+        elif type(self).changed is Engine.changed:
+            settings_text = ""  # the adapter does not report its settings
+        else:
+            settings_text = "All settings that affect the results are at their defaults."
         level = self.level if transacting else ""
         synced = self.synced(self.settings) if disks else None
         syncs = f"{synced.words} {OWN_DISKS}" if synced else OWN_DISKS if disks else ""
-        return " ".join(filter(None, (f"{title}:", self.failover, level, syncs, settings_text)))
+        text = " ".join(filter(None, (self.failover, level, syncs, settings_text)))
+        return f"{title}: {text}" if text else ""
 
     @classmethod
     def synced(cls, settings: Any) -> "Synced | None":

@@ -22,13 +22,13 @@ from replication.errors import (
 from replication.protocol import KeyRequest, NodeId, StorageResponse
 from replication.v1 import storage_pb2
 
-CHANGED = "the key holds another value"
+CHANGED = "the key has a different value"
 SEEN = b"seen"  # causal context: marks a write as having seen the preceding read's result
 
 
 def text_of(request: KeyRequest) -> str:
     """Return the string that a write stores under its key."""
-    assert not isinstance(request, storage_pb2.GetRequest), "a read leaves nothing"
+    assert not isinstance(request, storage_pb2.GetRequest), "only writes store a value"
     writer = f"{request.write_id.client_id}:{request.write_id.sequence}"
     if isinstance(request, storage_pb2.DeleteRequest):
         return f"D {writer}|"
@@ -50,8 +50,10 @@ def version_of(held: Held) -> storage_pb2.Version:
 def value_of(request: KeyRequest) -> str:
     """Return the string to store if applications share the database: the bare value."""
     if isinstance(request, storage_pb2.DeleteRequest):
-        raise InvalidRequest("a real database deletes in its own way: use its own client")
-    assert not isinstance(request, storage_pb2.GetRequest), "a read leaves nothing"
+        raise InvalidRequest(
+            "delete is not supported on a real database; use the database's own client"
+        )
+    assert not isinstance(request, storage_pb2.GetRequest), "only writes store a value"
     return request.value.decode()
 
 
@@ -138,7 +140,7 @@ class Work:
         except ConnectionRefusedError:
             result = Unreachable(attempt.node)
         except TimeoutError:
-            result = Indefinite("TIMEOUT", f"no answer from {attempt.node} in time")
+            result = Indefinite("TIMEOUT", f"{attempt.node} did not respond in time")
         except Exception as error:  # any other driver error: it may have taken effect
             result = Indefinite(type(error).__name__, str(error))
         sink.answered(attempt, result)
@@ -183,7 +185,9 @@ class Work:
 
     async def _transact(self, node: NodeId, asked: Transaction) -> Sequence[Held | None]:
         if self._at_once is None:
-            raise InvalidRequest("here it takes one key at a time: use its own client")
+            raise InvalidRequest(
+                "multi-key transactions are not supported here; use the database's own client"
+            )
         return await self._at_once(self._engine.hosts[node], asked)
 
     async def _perform(self, node: NodeId, request: KeyRequest) -> StorageResponse:

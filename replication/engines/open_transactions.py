@@ -75,7 +75,7 @@ class OpenTransactions:
 
     async def _go_on(self, client: str, writes: Writes) -> Found:
         if client not in self._open:
-            raise Conflict("the transaction is not open any more")
+            raise Conflict("the transaction is no longer open")
         begun, task = self._open.pop(client)
         begun.writes.set_result(writes)
         return await asyncio.shield(task)

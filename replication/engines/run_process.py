@@ -81,7 +81,7 @@ async def execute_apart(
         env=child_environment(),
         start_new_session=True,  # Ctrl-C reaches only this process, which then stops the child
     )
-    assert process.stdin is not None, "it is a pipe"
+    assert process.stdin is not None, "stdin is a pipe"
     listening = asyncio.create_task(_listen(process, tell))
     try:
         await asyncio.shield(listening)
@@ -96,7 +96,7 @@ async def execute_apart(
             process.kill()
         code = await process.wait()
     if code:
-        raise ReplicationError(f"the process that ran the databases ended with exit code {code}")
+        raise ReplicationError(f"the subprocess that runs the databases exited with code {code}")
     return {
         family: read_history(folder / family.value)
         for family in families
@@ -105,7 +105,7 @@ async def execute_apart(
 
 
 async def _listen(process: asyncio.subprocess.Process, tell: Tell | None) -> None:
-    assert process.stdout is not None, "it is a pipe"
+    assert process.stdout is not None, "stdout is a pipe"
     async for line in process.stdout:
         if tell is not None:
             tell(msgspec.json.decode(line, type=Progress))

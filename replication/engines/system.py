@@ -46,7 +46,7 @@ from replication.system import (
 from replication.tasks import even_if_one_fails, until_one_fails
 from replication.v1 import control_pb2, event_pb2
 
-_NOT_OURS = "a real database does not let us do that"
+_NOT_OURS = "this operation is not supported on a real database"
 PREFIX = "replication/"  # of every key that is written
 LOOK_S = 0.05  # role polling interval, which limits the precision of event times
 POLL_S = 0.05
@@ -170,7 +170,9 @@ class Databases:
                 # Setup skips some syncs to save time, so mark its writes as durable.
                 await self._disks.settle(self._nodes)
         except TimeoutError:
-            message = f"{self._backend.title} does not serve after {limit_s:g} s: {self.waits_for}"
+            message = (
+                f"{self._backend.title} is not available after {limit_s:g} s: {self.waits_for}"
+            )
             raise NodeFailed("", message) from None
         except CommandFailed as error:
             raise NodeFailed("", str(error)) from None
@@ -199,15 +201,22 @@ class Databases:
         free_mb = shutil.disk_usage(self._folder).free >> 20
         if free_mb < needed_mb:
             nodes = f"{len(self._nodes)} nodes of {self._backend.title}"
-            message = f"{nodes} write {needed_mb} MB, and {free_mb} MB are free for {self._folder}"
+            message = (
+                f"{nodes} need {needed_mb} MB of disk space, but only {free_mb} MB are free in "
+                f"{self._folder}"
+            )
             raise NodeFailed("", message)
 
     async def _operate(self) -> None:
         """Run the engine's operator, and record a failure if it crashes."""
         try:
             await self._cluster.engine.operate(self._restart)
-        except Exception as error:  # a bug of ours: the cluster continues without an operator
-            self._on_end(NodeFailed("", f"{self._backend.title} lost its operator: {error!r}"))
+        except (
+            Exception
+        ) as error:  # a bug in the adapter: the cluster continues without an operator
+            self._on_end(
+                NodeFailed("", f"the failover monitor of {self._backend.title} crashed: {error!r}")
+            )
 
     async def _restart(self, name: NodeId) -> None:
         """Kill and restart a node, unless it is down or paused by now."""
@@ -275,7 +284,7 @@ class Databases:
                 if (task := asyncio.current_task()) and task.cancelling():
                     raise asyncio.CancelledError from error  # the driver masked our cancellation
                 cause = error.__cause__ or error
-                self.waits_for = f"{name} says {str(cause).rstrip('.') or type(cause).__name__}"
+                self.waits_for = f"{name} reports: {str(cause).rstrip('.') or type(cause).__name__}"
                 if not node.is_running:
                     raise NodeFailed(name, node.words_of_end()) from error
                 await asyncio.sleep(POLL_S)
@@ -337,16 +346,16 @@ class Databases:
         Raises NodeFailed on timeout: it may be waiting for nodes that another fault keeps down.
         """
         if self.is_running(node):
-            return Evidence(f"{node} runs already", False)
+            return Evidence(f"{node} is already running", False)
         limit_s = self._start_limit_s
         try:
             async with asyncio.timeout(limit_s):
                 await self._launch(node)
         except TimeoutError:
-            message = f"{node} does not answer after {limit_s:g} s: {self.waits_for}"
+            message = f"{node} does not respond after {limit_s:g} s: {self.waits_for}"
             raise NodeFailed(node, message) from None
         pid = self._node(node).pid
-        return Evidence(f"{node} serves again" + (f" as pid {pid}" if pid else ""), True)
+        return Evidence(f"{node} restarted" + (f" as pid {pid}" if pid else ""), True)
 
     async def kill(self, node: NodeId) -> Evidence:
         """Kill a node with SIGKILL; its page cache survives."""
@@ -460,7 +469,7 @@ class Databases:
             async with asyncio.timeout(CONTENTS_TIMEOUT_S):
                 values = await engine.contents(engine.hosts[node], self._prefix)
         except Exception as error:  # any driver error
-            raise NoAnswer(f"{node} does not show what it holds: {error!r}") from None
+            raise NoAnswer(f"cannot read the contents of {node}: {error!r}") from None
         contents = []
         for key, value in sorted(values.items()):
             version = version_of(value)

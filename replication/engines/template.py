@@ -28,7 +28,7 @@ PORT = 7400
 class Settings:
     """Settings that users can override: ``--set leader.NAME.synced=false``."""
 
-    synced: bool = setting(True, "whether a write is on the disk before it is acknowledged")
+    synced: bool = setting(True, "whether a write is synced to disk before it is acknowledged")
 
     def problems(self, members: int) -> Iterable[str]:
         """Yield a message for each setting that your database would reject at startup."""
@@ -40,12 +40,19 @@ class Database(Engine):
 
     # The required software. List its Debian packages too: `systems --get` downloads those.
     package = Package(programs=("python3",), memory_mb=30, start_s=1)
-    failover = "Nobody replaces its leader."
+    failover = "The leader is fixed, so there is no failover."
 
     def commands(self, host: Host) -> Sequence[Sequence[str]]:
         """Return the programs of a node. They run in its folder and stay in the foreground."""
         synced = str(self.settings.synced)
         return [[sys.executable, __file__, host.binds, str(host.port(PORT)), synced]]
+
+    def changed(self) -> Iterable[tuple[str, object, object]]:
+        """Yield (name, value, default) for each setting that affects the results.
+
+        Reports list those that differ from your database's defaults.
+        """
+        yield "synced", self.settings.synced, True
 
     async def connect(self, host: Host) -> None:
         """Raise any exception until the node responds; the caller retries."""
@@ -114,7 +121,7 @@ class Database(Engine):
 def promises(settings: Settings, members: int) -> Promises:
     """Return your database's documented guarantees; the checkers verify only these."""
     return Promises(
-        "Linearizable, and available as long as its only leader is.",
+        "Reads and writes are linearizable, and available only while the leader is up.",
         one_order=True,
         durable=True,
         synced=settings.synced,

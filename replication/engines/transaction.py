@@ -20,18 +20,16 @@ class Isolation(StrEnum):
 
     def told(self, shipped: "Isolation") -> str:
         """Return the sentence for ``Engine.level``."""
-        default = ", its default" if self is shipped else f" (default {shipped.words})"
-        return f"Its transactions are at {self.words}{default}."
+        default = " (the default)" if self is shipped else f" (default {shipped.words})"
+        return f"Transactions use the {self.words} isolation level{default}."
 
 
 # Description of each isolation level, by its name in ``Promises.isolation``.
 KEPT = {
-    "read-committed": "Transactions are read committed: one may overwrite what another has just "
-    "changed.",
-    "read-atomic": "Transactions are seen whole, but one may overwrite what another has just "
-    "changed.",
-    "snapshot-isolation": "Transactions are snapshot isolated: none overwrites a change that it "
-    "has not seen.",
+    "read-committed": "Transactions are read committed, which allows lost updates.",
+    "read-atomic": "Transactions are read atomic: their writes become visible together, but lost "
+    "updates are possible.",
+    "snapshot-isolation": "Transactions have snapshot isolation, which prevents lost updates.",
     "serializable": "Transactions are serializable.",
 }
 

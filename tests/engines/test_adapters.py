@@ -1,4 +1,4 @@
-"""What real databases take and refuse, and whom they ask: one or two nodes, without a run."""
+"""Database adapters against one or two real nodes, without a scenario run."""
 
 import asyncio
 from pathlib import Path
@@ -15,19 +15,19 @@ from tests.support.harness.databases import served
 pytestmark = [pytest.mark.engines, pytest.mark.processes, pytest.mark.long]
 
 ANY = storage_pb2.CONSISTENCY_UNSPECIFIED
-GREAT = "x" * VALUE_BYTES_MAX
+LARGEST_VALUE = "x" * VALUE_BYTES_MAX
 
 
 @pytest.mark.parametrize("name", ["etcd", "galera", "redis"])
-def test_the_largest_value_and_any_text_are_held_and_compared(name: str, tmp_path: Path) -> None:
+def test_largest_and_unicode_values_are_stored_and_compared(name: str, tmp_path: Path) -> None:
     async def run() -> None:
         async with served(name, tmp_path) as engine:
             host = engine.hosts["n1"]
-            for text in (GREAT, "grün, 漢字 and 🙂", ""):
+            for text in (LARGEST_VALUE, "grün, 漢字 and 🙂", ""):
                 await engine.write(host, "k", text, ANY)
-                found = await engine.read(host, "k", ANY)
-                assert found is not None
-                assert found.text == text
+                stored = await engine.read(host, "k", ANY)
+                assert stored is not None
+                assert stored.text == text
             assert not await engine.swap(host, "k", None, "new")
             assert await engine.swap(host, "k", "", "new")
             assert await engine.swap(host, "other", None, "new")
@@ -38,18 +38,18 @@ def test_the_largest_value_and_any_text_are_held_and_compared(name: str, tmp_pat
 
 
 @pytest.mark.parametrize("name", ["etcd", "galera", "redis"])
-def test_a_node_shows_all_that_it_holds_below_a_prefix(name: str, tmp_path: Path) -> None:
-    """However much that is, and whatever the prefix is made of."""
+def test_contents_returns_all_keys_with_a_prefix(name: str, tmp_path: Path) -> None:
+    """Even if the values are large and the prefix has glob characters."""
 
     async def run() -> None:
         async with served(name, tmp_path) as engine:
             host = engine.hosts["n1"]
             for prefix in ("shop[eu]*?\\/", "shope/"):
                 for key in range(6):
-                    await engine.write(host, f"{prefix}{key}", GREAT, ANY)
-            found = await engine.contents(host, "shop[eu]*?\\/")
-            assert sorted(found) == [f"shop[eu]*?\\/{key}" for key in range(6)]
-            assert {each.text for each in found.values()} == {GREAT}
+                    await engine.write(host, f"{prefix}{key}", LARGEST_VALUE, ANY)
+            stored = await engine.contents(host, "shop[eu]*?\\/")
+            assert sorted(stored) == [f"shop[eu]*?\\/{key}" for key in range(6)]
+            assert {value.text for value in stored.values()} == {LARGEST_VALUE}
 
     asyncio.run(run())
 
@@ -64,7 +64,7 @@ def test_a_node_shows_all_that_it_holds_below_a_prefix(name: str, tmp_path: Path
         ("cassandra", {"nodes": 2, "n": 2, "r": 1, "w": 1}),
     ],
 )
-def test_all_below_a_prefix_is_forgotten_and_nothing_else(
+def test_deleting_a_prefix_leaves_other_keys(
     name: str, settings: dict[str, int], tmp_path: Path
 ) -> None:
     async def run() -> None:
@@ -88,25 +88,25 @@ def test_all_below_a_prefix_is_forgotten_and_nothing_else(
         ("zookeeper", 2, VALUE_BYTES_MAX),
     ],
 )
-def test_what_is_too_large_did_not_happen(name: str, nodes: int, size: int, tmp_path: Path) -> None:
+def test_oversized_write_fails_definitely(name: str, nodes: int, size: int, tmp_path: Path) -> None:
     async def run() -> None:
         async with served(name, tmp_path, nodes) as engine:
-            await refuses(engine, size)
+            await assert_oversized_write_rejected(engine, size)
 
     asyncio.run(run())
 
 
-async def refuses(engine: Engine, size: int) -> None:
+async def assert_oversized_write_rejected(engine: Engine, size: int) -> None:
     host = engine.hosts["n1"]
     await engine.write(host, "k", "small", ANY)
     with pytest.raises(InvalidRequest):
         await engine.write(host, "k", "x" * size, ANY)
-    found = await engine.read(host, "k", ANY)
-    assert found is not None
-    assert found.text == "small"
+    stored = await engine.read(host, "k", ANY)
+    assert stored is not None
+    assert stored.text == "small"
 
 
-def test_zookeeper_takes_all_but_what_it_would_hang_up_on(tmp_path: Path) -> None:
+def test_zookeeper_rejects_exactly_the_requests_above_its_size_limit(tmp_path: Path) -> None:
     async def run() -> None:
         async with served("zookeeper", tmp_path, 2) as engine:
             host = engine.hosts["n1"]
@@ -120,10 +120,10 @@ def test_zookeeper_takes_all_but_what_it_would_hang_up_on(tmp_path: Path) -> Non
 
 
 @pytest.mark.long
-def test_cassandra_asks_one_replica_at_level_one_and_refuses_what_is_too_large(
+def test_cassandra_reads_locally_at_level_one_and_rejects_oversized_writes(
     tmp_path: Path,
 ) -> None:
-    """It asks the node itself, however fast the other one has been."""
+    """The coordinator reads its own replica, even if the other one has been faster."""
 
     async def run() -> None:
         async with served("cassandra", tmp_path, 2, n=2, r=1, w=1) as engine:
@@ -135,16 +135,16 @@ def test_cassandra_asks_one_replica_at_level_one_and_refuses_what_is_too_large(
                 retries += " WHERE keyspace_name = 'lab' AND table_name = 'store'"
                 assert await engine._ask(host, retries, (), "ONE") == [("NEVER",)]
                 await engine.write(host, "k", "v", storage_pb2.CONSISTENCY_ALL)
-                assert await asyncio.to_thread(asked, engine, host) == {host.address}
-            await refuses(engine, 17_000_000)
+                assert await asyncio.to_thread(traced_replicas, engine, host) == {host.address}
+            await assert_oversized_write_rejected(engine, 17_000_000)
 
     asyncio.run(run())
 
 
-def asked(engine: Cassandra, host: Host) -> set[str]:
-    """Return the addresses of all nodes that take part in reads at one node."""
+def traced_replicas(engine: Cassandra, host: Host) -> set[str]:
+    """Return the addresses of all nodes that take part in reads coordinated by ``host``."""
     session = engine._sessions[host.node]
     reads = [session.execute_async(f"SELECT held FROM {TABLE}", trace=True) for _ in range(20)]
-    for each in reads:
-        each.result()
-    return {event.source for each in reads for event in each.get_query_trace().events}
+    for read in reads:
+        read.result()
+    return {event.source for read in reads for event in read.get_query_trace().events}

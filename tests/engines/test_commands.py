@@ -1,4 +1,4 @@
-"""Programs that are run to their end, while the runner is busy with other things."""
+"""Running subprocesses to completion on a busy event loop."""
 
 import asyncio
 import time
@@ -14,17 +14,17 @@ from replication.engines.sandbox.partition_proxy import Proxy
 from replication.system import NodeFailed
 
 
-@pytest.mark.parametrize("given", ["", "nobody reads that\n" * 100_000])
-def test_a_program_may_end_before_it_has_read_anything(given: str) -> None:
+@pytest.mark.parametrize("given", ["", "unread input\n" * 100_000])
+def test_program_may_exit_before_reading_its_input(given: str) -> None:
     async def run() -> None:
-        # The loop does nothing else from the start of the program to its end.
+        # Block the event loop from the program's start to its exit.
         asyncio.get_running_loop().call_soon(time.sleep, 0.1)
         assert (await run_to_end("true", given=given)).code == 0
 
     uvloop.run(run())
 
 
-def test_a_program_reads_what_it_is_given_and_no_more(tmp_path: Path) -> None:
+def test_program_reads_only_the_given_input(tmp_path: Path) -> None:
     host = Host("n1", "", "", tmp_path, environment={"WHO": "n1"})
     assert uvloop.run(host.run("cat", given="one\ntwo\n")) == "one\ntwo\n"
     assert uvloop.run(host.run("sh", "-c", "cat; pwd; echo $WHO")) == f"{tmp_path}\nn1\n"
@@ -32,7 +32,7 @@ def test_a_program_reads_what_it_is_given_and_no_more(tmp_path: Path) -> None:
         uvloop.run(host.run("sh", "-c", "echo no >&2; exit 3"))
 
 
-def test_a_proxy_that_has_ended_says_so_whenever_it_is_told_something(tmp_path: Path) -> None:
+def test_exited_proxy_fails_every_request(tmp_path: Path) -> None:
     async def run() -> None:
         proxy = Proxy(["n1"], tmp_path, [-1])
         with pytest.raises(NodeFailed, match=r"(?s)the proxy between the nodes ended: .*port"):
@@ -40,14 +40,14 @@ def test_a_proxy_that_has_ended_says_so_whenever_it_is_told_something(tmp_path: 
         for _ in range(50):
             with pytest.raises(NodeFailed, match="the proxy between the nodes ended"):
                 await proxy.set_rules([])
-            await asyncio.sleep(0.001)  # the loop learns of it in several steps
+            await asyncio.sleep(0.001)  # the loop notices the exit in several steps
         await proxy.stop()
 
     uvloop.run(run())
 
 
-def test_a_program_that_is_given_up_takes_its_children_along(tmp_path: Path) -> None:
-    """Those of initdb would go on writing while their folder is deleted."""
+def test_cancelled_command_kills_its_children(tmp_path: Path) -> None:
+    """The children of initdb would keep writing while their folder is deleted."""
     child = tmp_path / "child"
 
     async def run() -> None:

@@ -1,4 +1,4 @@
-"""What a figure of a real database may be due to, other than the database."""
+"""Adapter settings and scenario timing that could distort a database's results."""
 
 from pathlib import Path
 
@@ -18,7 +18,7 @@ SECOND_NS = 1_000_000_000
 
 
 def cassandra(nodes: int, **settings: int) -> Cassandra:
-    hosts = {f"n{each}": Host(f"n{each}", "", "", Path()) for each in range(nodes)}
+    hosts = {f"n{number}": Host(f"n{number}", "", "", Path()) for number in range(nodes)}
     return Cassandra(CassandraSettings(**settings), hosts)
 
 
@@ -26,64 +26,64 @@ def cassandra(nodes: int, **settings: int) -> Cassandra:
     ("nodes", "settings", "alone"),
     [(3, {}, False), (3, {"r": 1}, True), (5, {"r": 1}, False), (3, {"n": 1, "r": 1}, False)],
 )
-def test_cassandra_asks_a_second_replica_unless_it_reads_its_own(
+def test_cassandra_retries_speculatively_unless_it_reads_locally(
     nodes: int, settings: dict[str, int], alone: bool
 ) -> None:
-    """Reads that wait for a node that has just died take all threads, and then writes stop too."""
+    """Reads that wait for a crashed node occupy all threads, which blocks writes too."""
     engine = cassandra(nodes, **settings)
     assert ("speculative_retry = 'NEVER'" in engine.schema()[1]) is alone
     assert ("speculative_retry NEVER (default 99p)" in engine.conditions("")) is alone
 
 
-def planned(scenario: str, leader: str, *overrides: str) -> Plan:
+def plan_with_leader(scenario: str, leader: str, *overrides: str) -> Plan:
     return load_scenario(scenario, [f"cluster.leader={leader}", *overrides]).plan
 
 
-def test_the_machine_of_a_patroni_is_away_until_its_leader_has_been_replaced() -> None:
-    """Patroni replaces a leader that is silent for 30 s; one that is back after 10 s goes on."""
-    usual, slow = planned("real-crash", "etcd"), planned("real-crash", "patroni")
+def test_patroni_crash_lasts_long_enough_for_a_failover() -> None:
+    """Patroni fails over after 30 s; a leader that restarts after 10 s would stay the leader."""
+    usual, slow = plan_with_leader("real-crash", "etcd"), plan_with_leader("real-crash", "patroni")
     (short,), (long,) = usual.faults, slow.faults
     assert short.until_ns is not None
     assert long.until_ns is not None
     assert short.until_ns - short.at_ns == 10 * SECOND_NS
     assert long.until_ns - long.at_ns == 40 * SECOND_NS
     assert usual.expectations
-    sides = {each.side for each in slow.expectations}
-    assert sides == {Family.LEADERLESS}, "the author had ten seconds in mind"
+    sides = {expectation.side for expectation in slow.expectations}
+    assert sides == {Family.LEADERLESS}, "the expectations assume a fault of 10 s"
     assert "4 times as long as in the scenario, since it takes up to 33 s" in slow.remark
     assert not usual.remark
-    assert planned("steady", "patroni").timing == planned("steady", "etcd").timing
+    assert plan_with_leader("steady", "patroni").timing == plan_with_leader("steady", "etcd").timing
 
 
 @pytest.mark.parametrize("count", [6, 7, 8, 9, 10])
-def test_a_minority_of_a_redis_cluster_has_one_voter_and_no_copy_of_its_keys(count: int) -> None:
-    """Without most of the masters nobody is promoted, whatever the majority of all nodes is."""
-    hosts = [Host(f"n{each}", "", "", Path()) for each in range(1, count + 1)]
-    order = [each.node for each in in_order(hosts)]
-    assert sorted(order) == sorted(each.node for each in hosts)
+def test_redis_cluster_minority_has_one_master_and_no_replica_of_its_keys(count: int) -> None:
+    """A failover needs a majority of the masters, not of all nodes."""
+    hosts = [Host(f"n{number}", "", "", Path()) for number in range(1, count + 1)]
+    order = [host.node for host in in_order(hosts)]
+    assert sorted(order) == sorted(host.node for host in hosts)
     voters, copies = order[: count // 2], order[count // 2 :]
-    minority = minority_with("n1", [each.node for each in hosts])
+    minority = minority_with("n1", [host.node for host in hosts])
     assert {*voters} & {*minority} == {"n1"}
     assert copies[1] not in minority
 
 
-def test_a_failover_of_our_monitor_is_not_called_postgresql(tmp_path: Path) -> None:
-    """It can't fence the old primary; whoever attaches a cluster of his own has no such monitor."""
-    ours = load_backend("postgresql")
-    assert ours.title == "PostgreSQL with our monitor"
+def test_title_names_our_monitor_unless_the_cluster_is_attached(tmp_path: Path) -> None:
+    """The monitor can't fence the old primary, and attached clusters don't use it."""
+    backend = load_backend("postgresql")
+    assert backend.title == "PostgreSQL with our monitor"
     site = tmp_path / "shop.toml"
     site.write_text('engine = "postgresql"\nprefix = "x/"\nnodes = { n1 = "10.0.0.1" }\n')
     assert attached(str(site)).title == "PostgreSQL (shop)"
 
 
 @pytest.mark.parametrize(
-    ("name", "kept"), [("postgresql", False), ("patroni", False), ("etcd", True)]
+    ("name", "attached_durable"), [("postgresql", False), ("patroni", False), ("etcd", True)]
 )
-def test_an_attached_cluster_is_not_held_to_settings_of_ours(
-    name: str, kept: bool, tmp_path: Path
+def test_attached_cluster_is_not_assumed_to_have_our_durability_settings(
+    name: str, attached_durable: bool, tmp_path: Path
 ) -> None:
-    """Both keep every acknowledged write as we set them up, and lose some as they ship."""
+    """PostgreSQL and Patroni are durable with our settings, but not with their defaults."""
     site = tmp_path / "shop.toml"
     site.write_text(f'engine = "{name}"\nprefix = "x/"\nnodes = {{ n1 = "10.0.0.1" }}\n')
-    for backend, durable in ((load_backend(name), True), (attached(str(site)), kept)):
+    for backend, durable in ((load_backend(name), True), (attached(str(site)), attached_durable)):
         assert backend.promises(backend.settings_type(), 3).durable is durable

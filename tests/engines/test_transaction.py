@@ -1,4 +1,4 @@
-"""Transactions of databases: those that stay open, and what each level lets through."""
+"""Database transactions: interactive ones, and the anomalies that each isolation level allows."""
 
 import asyncio
 from collections.abc import Sequence
@@ -23,24 +23,24 @@ from tests.support.harness.databases import served
 HOST = Host("n1", "", "", Path())
 
 
-def planned(system: str) -> list[PlannedOperation]:
-    """Return what the first client does with a system that leads."""
+def planned_operations(system: str) -> list[PlannedOperation]:
+    """Return the first client's operations with ``system`` on the leader side."""
     plan = api.load_scenario("transfers", [f"cluster.leader={system}"]).plan
     return list(plan.operations("c1", Family.LEADER))
 
 
-def test_a_database_watches_over_what_was_read_in_its_own_transaction() -> None:
-    """Checks of ours would hide what its level lets through."""
-    for each in planned("postgresql"):
-        alone = not each.kind.is_write and len(each.also) > 1
-        assert each.stays_open is not alone
-        assert each.kind in (OperationKind.GET, OperationKind.PUT)
-    assert not any(each.stays_open for each in planned("etcd"))
-    assert OperationKind.COMPARE_AND_SET in {each.kind for each in planned("etcd")}
+def test_sql_database_uses_open_transactions_instead_of_compare_and_set() -> None:
+    """Client-side checks would hide the anomalies that its isolation level allows."""
+    for entry in planned_operations("postgresql"):
+        alone = not entry.kind.is_write and len(entry.also) > 1
+        assert entry.stays_open is not alone
+        assert entry.kind in (OperationKind.GET, OperationKind.PUT)
+    assert not any(entry.stays_open for entry in planned_operations("etcd"))
+    assert OperationKind.COMPARE_AND_SET in {entry.kind for entry in planned_operations("etcd")}
 
 
-def test_only_what_is_read_for_a_write_is_read_in_an_open_transaction() -> None:
-    """Plain writes would be refused: no transaction is open that they could end."""
+def test_only_reads_followed_by_writes_open_a_transaction() -> None:
+    """Plain writes would be rejected, because there is no open transaction to commit."""
     listed = [
         ("get", None),
         ("put", None),
@@ -69,11 +69,11 @@ def test_only_what_is_read_for_a_write_is_read_in_an_open_transaction() -> None:
         },
     }
     plan = read_scenario(tables, "few", "few.toml").plan
-    found = [each.stays_open for each in plan.operations("c1", Family.LEADER)]
-    assert found == [False] * 4 + [True] * 2
+    results = [entry.stays_open for entry in plan.operations("c1", Family.LEADER)]
+    assert results == [False] * 4 + [True] * 2
 
 
-def begun(session: Session, kind: OperationKind, sequence: int) -> Step:
+def begin_step(session: Session, kind: OperationKind, sequence: int) -> Step:
     """Begin one half of a transaction over two keys."""
     parts = [
         PlannedOperation("c1", number, None, kind, key, value="v", stays_open=True)
@@ -85,25 +85,25 @@ def begun(session: Session, kind: OperationKind, sequence: int) -> Step:
     return session.begin(0, first, index=sequence, phase=Phase.LOAD)
 
 
-def test_who_has_read_in_a_transaction_writes_at_the_same_node_or_not_at_all() -> None:
+def test_open_transaction_writes_on_the_node_it_read_from_or_fails() -> None:
     client = PlannedClient("c1", "n1", Route.FOLLOW)
     session = Session(client, Family.LEADER, ("n1", "n2", "n3"), 10**9, has_leader=False)
-    step = begun(session, OperationKind.GET, 1)
+    step = begin_step(session, OperationKind.GET, 1)
     assert isinstance(step, Attempt)
     step = session.answered(1, Unreachable(step.node))
     assert isinstance(step, Attempt)
     assert (step.node, step.stays_open) == ("n2", "c1")
     reads = [storage_pb2.GetResponse()] * 2
     session.answered(2, storage_pb2.TransactResponse(reads=reads))
-    step = begun(session, OperationKind.PUT, 3)
+    step = begin_step(session, OperationKind.PUT, 3)
     assert isinstance(step, Attempt)
-    assert step.node == "n2", "and not its home"
+    assert step.node == "n2", "not the client's home node"
     step = session.answered(3, Unreachable("n2"))
     assert isinstance(step, Finished)
     assert step.operation.outcome is Outcome.FAIL
 
 
-def test_a_single_write_ends_the_transaction_that_was_read_in() -> None:
+def test_single_write_commits_the_open_transaction() -> None:
     client = PlannedClient("c1", "n1", Route.FOLLOW)
     session = Session(client, Family.LEADER, ("n1",), 10**9)
     write = PlannedOperation("c1", 1, None, OperationKind.PUT, "a", value="v", stays_open=True)
@@ -112,50 +112,50 @@ def test_a_single_write_ends_the_transaction_that_was_read_in() -> None:
     assert isinstance(step.request, storage_pb2.TransactRequest)
 
 
-class Ledger:
-    """One account in a database that keeps a record of its transactions."""
+class FakeAccount:
+    """A fake database with one account, which logs how each transaction ended."""
 
     def __init__(self) -> None:
         self.balance = "100"
         self.ended: list[str] = []
 
-    async def perform(self, host: Host, asked: Transaction, decide: Decide) -> Found:
-        found = [Held(self.balance) for _ in asked.reads]
+    async def perform(self, host: Host, transaction: Transaction, decide: Decide) -> Found:
+        results = [Held(self.balance) for _ in transaction.reads]
         try:
-            writes = await decide(found)
+            writes = await decide(results)
         except BaseException:
             self.ended.append("rolled back")
             raise
         self.balance = writes.get("a", self.balance)
         self.ended.append("committed")
-        return found
+        return results
 
 
-def test_a_client_has_one_open_transaction_and_may_leave_it() -> None:
-    ledger = Ledger()
+def test_client_has_one_open_transaction_and_may_abandon_it() -> None:
+    account = FakeAccount()
 
     async def run() -> None:
-        transactions = OpenTransactions(ledger.perform)
+        transactions = OpenTransactions(account.perform)
         reads, writes = (
             Transaction(["a"], client="c1"),
             Transaction(writes={"a": "90"}, client="c1"),
         )
         assert await transactions.transact(HOST, Transaction(["a"])) == [Held("100")]
-        assert ledger.ended == ["committed"], "who only reads leaves nothing open"
+        assert account.ended == ["committed"], "a read-only transaction does not stay open"
         await transactions.transact(HOST, reads)
         assert await transactions.transact(HOST, reads) == [Held("100")]
         await transactions.transact(HOST, writes)
-        assert ledger.ended == ["committed", "rolled back", "committed"]
+        assert account.ended == ["committed", "rolled back", "committed"]
         with pytest.raises(Conflict):
             await transactions.transact(HOST, writes)
-        assert ledger.balance == "90"
+        assert account.balance == "90"
 
     asyncio.run(run())
 
 
-async def at_once(engine: Engine, *keys: str) -> list[str]:
-    """Let two clients read both accounts, and then each write one; return who was refused."""
-    host, refused = engine.hosts["n1"], []
+async def aborted_clients(engine: Engine, *keys: str) -> list[str]:
+    """Have two clients read both accounts and then write one each; return the aborted clients."""
+    host, aborted = engine.hosts["n1"], []
     for client in ("c1", "c2"):
         await engine.transact(host, Transaction(["a", "b"], client=client))
 
@@ -163,10 +163,10 @@ async def at_once(engine: Engine, *keys: str) -> list[str]:
         try:
             await engine.transact(host, Transaction(writes={key: client}, client=client))
         except Conflict:
-            refused.append(client)
+            aborted.append(client)
 
     await asyncio.gather(*map(write, ("c1", "c2"), keys))
-    return refused
+    return aborted
 
 
 @pytest.mark.engines
@@ -182,7 +182,7 @@ async def at_once(engine: Engine, *keys: str) -> list[str]:
         ("galera", Isolation.SERIALIZABLE, False, False),
     ],
 )
-def test_a_level_lets_through_what_its_documentation_says(
+def test_isolation_level_allows_the_documented_anomalies(
     name: str, level: Isolation, lost_update: bool, write_skew: bool, tmp_path: Path
 ) -> None:
     alone = {"copies": 0} if name == "postgresql" else {}
@@ -191,8 +191,8 @@ def test_a_level_lets_through_what_its_documentation_says(
         async with served(name, tmp_path, isolation=level, **alone) as engine:
             first = Transaction(writes={"a": "100", "b": "100"})
             await engine.transact(engine.hosts["n1"], first)
-            assert bool(await at_once(engine, "a", "a")) is not lost_update
-            assert bool(await at_once(engine, "a", "b")) is not write_skew
+            assert bool(await aborted_clients(engine, "a", "a")) is not lost_update
+            assert bool(await aborted_clients(engine, "a", "b")) is not write_skew
 
     asyncio.run(run())
 
@@ -201,16 +201,14 @@ def test_a_level_lets_through_what_its_documentation_says(
 @pytest.mark.processes
 @pytest.mark.long
 @pytest.mark.parametrize(("name", "nodes"), [("etcd", 1), ("redis", 1), ("zookeeper", 2)])
-def test_several_keys_are_written_if_all_hold_what_was_read(
-    name: str, nodes: int, tmp_path: Path
-) -> None:
+def test_transaction_writes_only_if_all_checks_pass(name: str, nodes: int, tmp_path: Path) -> None:
     async def run() -> None:
         async with served(name, tmp_path, nodes) as engine:
             host = engine.hosts["n1"]
 
             async def texts(*keys: str) -> Sequence[str | None]:
-                found = await engine.transact(host, Transaction(keys))
-                return [each and each.text for each in found]
+                results = await engine.transact(host, Transaction(keys))
+                return [entry and entry.text for entry in results]
 
             await engine.transact(
                 host, Transaction(checks={"a": None}, writes={"a": "1", "b": "2"})
@@ -229,7 +227,7 @@ def test_several_keys_are_written_if_all_hold_what_was_read(
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_zookeeper_writes_nothing_if_a_key_has_come_that_was_not_there(
+def test_zookeeper_aborts_if_a_key_checked_as_absent_was_created(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     async def run() -> None:
@@ -237,14 +235,14 @@ def test_zookeeper_writes_nothing_if_a_key_has_come_that_was_not_there(
             assert isinstance(engine, Zookeeper)
             host, get = engine.hosts["n1"], engine._get
 
-            async def get_and_be_late(host: Host, key: str) -> tuple[str, int] | None:
-                found = await get(host, key)
+            async def get_then_interfere(host: Host, key: str) -> tuple[str, int] | None:
+                results = await get(host, key)
                 if key == "b":
                     await engine.write(host, "a", "1", storage_pb2.CONSISTENCY_UNSPECIFIED)
-                return found
+                return results
 
             await engine.transact(host, Transaction(checks={"a": None}, writes={"c": "3"}))
-            monkeypatch.setattr(engine, "_get", get_and_be_late)
+            monkeypatch.setattr(engine, "_get", get_then_interfere)
             with pytest.raises(Conflict):
                 await engine.transact(host, Transaction(checks={"a": None}, writes={"b": "2"}))
 

@@ -1,8 +1,9 @@
-"""An atomic register without a leader: a third kind of replication in one file.
+"""A leaderless atomic register: a third replication protocol in a single file.
 
 Attiya, Bar-Noy and Dolev, "Sharing Memory Robustly in Message-Passing Systems" (JACM 1995): every
-operation asks a majority for the newest version, then has a majority store it. So a read that saw a
-value makes sure that no later read sees an older one. Linearizable, and nobody is elected.
+operation queries a majority for the newest version, then stores a version on a majority. Because
+reads write back what they saw, no later read sees an older value. It is linearizable without any
+election.
 
     replication compare leader-crash --leaderless tests.support.abd:backend
 """
@@ -42,8 +43,8 @@ SPACE = "kv"
 
 
 @dataclass
-class Pending:
-    """An operation of a client: first it asks for the newest version, then it has one stored."""
+class PendingOperation:
+    """A client operation: it first queries the newest version, then stores one."""
 
     request_id: RequestId
     request: Request
@@ -52,8 +53,8 @@ class Pending:
     answered: set[NodeId] = field(default_factory=set)
 
 
-def tag(version: storage.Version) -> tuple[int, str]:
-    """Return what orders versions: a counter, and the writer where two took the same."""
+def version_order(version: storage.Version) -> tuple[int, str]:
+    """Return the sort key of a version: its counter, with the writer as tie-breaker."""
     return version.dot.counter, version.dot.actor
 
 
@@ -63,77 +64,81 @@ class AbdCore:
     def __init__(self, membership: Membership, settings: NoSettings, rng: Random) -> None:
         self.node, self.members = membership.node, membership.members
         self.majority = len(self.members) // 2 + 1
-        self.held: dict[str, storage.Version] = {}
-        self.pending: dict[int, Pending] = {}
+        self.versions: dict[str, storage.Version] = {}
+        self.pending: dict[int, PendingOperation] = {}
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        life = begin_life(saved, now.wall_ns)
-        self.numbers = life.numbers  # an answer to an earlier life fits none of these
+        lifetime = begin_life(saved, now.wall_ns)
+        self.numbers = lifetime.numbers  # unique across restarts, so old answers are ignored
         for key, value in saved.scan(SPACE):
-            self.held[key.decode()] = storage.Version.FromString(value)
+            self.versions[key.decode()] = storage.Version.FromString(value)
         role = event_pb2.RoleChanged(role=event_pb2.ROLE_REPLICA)
-        return [Persist([life.record]), Observe(event_pb2.Event(role_changed=role))]
+        return [Persist([lifetime.record]), Observe(event_pb2.Event(role_changed=role))]
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
         body = request.body
         if isinstance(body, control_pb2.CommandRequest | storage.CompareAndSetRequest):
             return [Reply(request_id, InvalidRequest("abd offers get, put and delete"))]
         number = next(self.numbers)
-        self.pending[number] = Pending(request_id, request)
-        question = storage.PipelineOperation(number=number, get=storage.GetRequest(key=body.key))
-        return self._ask(question)
+        self.pending[number] = PendingOperation(request_id, request)
+        query = storage.PipelineOperation(number=number, get=storage.GetRequest(key=body.key))
+        return self._broadcast(query)
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         assert isinstance(message, Envelope), "it is our message_type"
-        question, answer = storage.PipelineOperation(), storage.PipelineResult()
-        if message.Unpack(question):
-            return self._serve(sender, question)
+        query, answer = storage.PipelineOperation(), storage.PipelineResult()
+        if message.Unpack(query):
+            return self._handle_query(sender, query)
         message.Unpack(answer)
-        return self._take(sender, answer)
+        return self._handle_answer(sender, answer)
 
-    def _ask(self, question: storage.PipelineOperation) -> list[Effect]:
+    def _broadcast(self, query: storage.PipelineOperation) -> list[Effect]:
         others: list[Effect] = [
-            Send(each, packed(question)) for each in self.members if each != self.node
+            Send(peer, pack_message(query)) for peer in self.members if peer != self.node
         ]
-        return others + self._serve(self.node, question)
+        return others + self._handle_query(self.node, query)
 
-    def _serve(self, sender: NodeId, question: storage.PipelineOperation) -> list[Effect]:
-        """Answer as a replica: with what is held, or by holding what is newer."""
+    def _handle_query(self, sender: NodeId, query: storage.PipelineOperation) -> list[Effect]:
+        """Answer as a replica: return the stored version, or store a newer one."""
         effects: list[Effect] = []
-        answer = storage.PipelineResult(number=question.number)
-        if question.HasField("get"):
-            answer.get.versions.append(self.held.get(question.get.key, storage.Version()))
+        answer = storage.PipelineResult(number=query.number)
+        if query.HasField("get"):
+            answer.get.versions.append(self.versions.get(query.get.key, storage.Version()))
         else:
-            key, version = question.put.key, storage.Version.FromString(question.put.value)
-            if tag(version) > tag(self.held.get(key, storage.Version())):
-                self.held[key] = version
-                effects.append(Persist([Put(SPACE, key.encode(), question.put.value)]))
+            key, version = query.put.key, storage.Version.FromString(query.put.value)
+            if version_order(version) > version_order(self.versions.get(key, storage.Version())):
+                self.versions[key] = version
+                effects.append(Persist([Put(SPACE, key.encode(), query.put.value)]))
             answer.put.SetInParent()
         if sender == self.node:
-            return effects + self._take(sender, answer)
-        return [*effects, Send(sender, packed(answer))]
+            return effects + self._handle_answer(sender, answer)
+        return [*effects, Send(sender, pack_message(answer))]
 
-    def _take(self, sender: NodeId, answer: storage.PipelineResult) -> list[Effect]:
-        """Count an answer; a majority ends the first round, and then the second."""
+    def _handle_answer(self, sender: NodeId, answer: storage.PipelineResult) -> list[Effect]:
+        """Count an answer; a majority completes the query phase, and then the store phase."""
         pending = self.pending.get(answer.number)
         if pending is None or answer.HasField("put") is not pending.storing:
             return []
         pending.answered.add(sender)
         if not pending.storing:
-            pending.newest = max(pending.newest, answer.get.versions[0], key=tag)
+            pending.newest = max(pending.newest, answer.get.versions[0], key=version_order)
         if len(pending.answered) < self.majority:
             return []
         if pending.storing:
             del self.pending[answer.number]
             return [Reply(pending.request_id, self._response(pending))]
-        pending.newest, pending.storing, pending.answered = self._to_store(pending), True, set()
+        pending.newest, pending.storing, pending.answered = (
+            self._version_to_store(pending),
+            True,
+            set(),
+        )
         put = storage.PutRequest(
             key=pending.request.body.key, value=pending.newest.SerializeToString()
         )
-        return self._ask(storage.PipelineOperation(number=answer.number, put=put))
+        return self._broadcast(storage.PipelineOperation(number=answer.number, put=put))
 
-    def _to_store(self, pending: Pending) -> storage.Version:
-        """Return what a majority is to hold: what a read found, or what replaces it."""
+    def _version_to_store(self, pending: PendingOperation) -> storage.Version:
+        """Return the version for the store phase: the one a read found, or a write's new one."""
         body = pending.request.body
         if isinstance(body, storage.GetRequest):
             return pending.newest
@@ -142,38 +147,38 @@ class AbdCore:
             return storage.Version(write_id=body.write_id, dot=dot, tombstone=True)
         return storage.Version(write_id=body.write_id, dot=dot, value=body.value)
 
-    def _response(self, pending: Pending) -> StorageResponse:
-        replicas = [storage.Replica(node=each) for each in sorted(pending.answered)]
+    def _response(self, pending: PendingOperation) -> StorageResponse:
+        replicas = [storage.Replica(node=node) for node in sorted(pending.answered)]
         served = storage.Served(node=self.node, replicas=replicas)
         if isinstance(pending.request.body, storage.GetRequest):
-            found = [pending.newest] if pending.newest.dot.counter else []
-            return storage.GetResponse(versions=found, served=served)
+            versions = [pending.newest] if pending.newest.dot.counter else []
+            return storage.GetResponse(versions=versions, served=served)
         deleted = pending.newest.tombstone
         return (storage.DeleteResponse if deleted else storage.PutResponse)(served=served)
 
     def wake(self, now: Instant) -> list[Effect]:
         late = [
             number
-            for number, each in self.pending.items()
-            if each.request.deadline_ns <= now.monotonic_ns
+            for number, pending in self.pending.items()
+            if pending.request.deadline_ns <= now.monotonic_ns
         ]
-        gone = [self.pending.pop(number) for number in late]
+        expired = [self.pending.pop(number) for number in late]
         return [
-            Reply(each.request_id, QuorumTimeout(len(each.answered), self.majority))
-            for each in gone
+            Reply(pending.request_id, QuorumTimeout(len(pending.answered), self.majority))
+            for pending in expired
         ]
 
     def wake_at(self) -> int | None:
-        return min((each.request.deadline_ns for each in self.pending.values()), default=None)
+        return min((pending.request.deadline_ns for pending in self.pending.values()), default=None)
 
     def flush(self, now: Instant) -> list[Effect]:
         return []
 
     def status(self) -> control_pb2.NodeStatus:
         peers = [
-            control_pb2.PeerStatus(node=each, alive=True)
-            for each in self.members
-            if each != self.node
+            control_pb2.PeerStatus(node=peer, alive=True)
+            for peer in self.members
+            if peer != self.node
         ]
         return control_pb2.NodeStatus(
             node=self.node,
@@ -181,16 +186,18 @@ class AbdCore:
             role=event_pb2.ROLE_REPLICA,
             serving=True,
             peers=peers,
-            keys=len(self.held),
+            keys=len(self.versions),
         )
 
     def contents(self) -> Iterable[control_pb2.KeyContents]:
-        for key, held in sorted(self.held.items()):
-            bare = storage.Version(tombstone=held.tombstone, write_id=held.write_id, dot=held.dot)
+        for key, version in sorted(self.versions.items()):
+            bare = storage.Version(
+                tombstone=version.tombstone, write_id=version.write_id, dot=version.dot
+            )
             yield control_pb2.KeyContents(key=key, owners=self.members, versions=[bare])
 
 
-def packed(message: Message) -> Envelope:
+def pack_message(message: Message) -> Envelope:
     envelope = Envelope()
     envelope.Pack(message)
     return envelope

@@ -45,8 +45,11 @@ def refusal(fault: PlannedFault, plan: Plan, family: Family, cut: str) -> str:
         return str(reason)
     links = {(rule.source, rule.destination) for rule in rules}
     if any((destination, source) not in links for source, destination in links):
-        return "commands cut links both ways"
+        return "the site file's commands cannot create a one-way partition"
     fully_isolated = all(len(peers) == len(nodes) - 1 for peers in cuts(rules, nodes).values())
     if not fully_isolated and PEERS not in cut:
-        return f"[faults] cut takes a node off from all others, since it has no {PEERS}"
+        return (
+            f"the cut command in [faults] has no {PEERS} placeholder, so it can only isolate a "
+            "node from all others"
+        )
     return ""

@@ -57,7 +57,7 @@ def patient(*, once: bool = False) -> Iterator[None]:
     def told(number: int, frame: FrameType | None) -> None:
         nonlocal heard
         if heard:
-            notice = "\nOne moment: the cluster is left as it was found, which may take a minute.\n"
+            notice = "\nRestoring the cluster; this may take a minute.\n"
             sys.stderr.write(notice)
         else:
             heard = True
@@ -78,7 +78,7 @@ async def tidy(engine: Engine, nodes: Iterable[str], prefix: str) -> str:
     command = engine.how_to_forget(prefix)
     if not command:
         return ""
-    hosts, reason = [engine.hosts[node] for node in nodes], "no node answers"
+    hosts, reason = [engine.hosts[node] for node in nodes], "no node responds"
     try:
         async with asyncio.timeout(TIDY_S):
             while hosts:
@@ -91,13 +91,13 @@ async def tidy(engine: Engine, nodes: Iterable[str], prefix: str) -> str:
                         for host in hosts:
                             await engine.move_out(host)
                         return ""
-                    reason = f"{', '.join(holders)} still has some"
+                    reason = f"still present on {', '.join(holders)}"
                 except Exception as error:  # any driver error
                     reason = said_by(error)
                 await asyncio.sleep(POLL_S)
     except TimeoutError:
         pass
-    return f"keys of ours are left ({reason}). To delete them: {command}"
+    return f"test keys remain in the cluster ({reason}). To delete them: {command}"
 
 
 def said_by(error: BaseException) -> str:
@@ -168,7 +168,7 @@ class Guest(Databases):
                     await self._enter(node.host)
                 self._answering.add(name)
             except Exception as error:  # any driver error
-                self.waits_for = f"{name} says {said_by(error.__cause__ or error)}"
+                self.waits_for = f"{name} reports: {said_by(error.__cause__ or error)}"
                 if not node.harm:  # no fault was injected, so it should be running
                     raise NodeFailed(name, self.waits_for) from error
                 if not node.is_running:
@@ -188,7 +188,9 @@ class Guest(Databases):
                 return  # the table may be fine: another node has to serve the read
             self._inside.discard(host.node)
             needed = "; ".join(engine.schema())
-            raise NoAnswer(said_by(error) + (f"; it needs: {needed}" if needed else "")) from None
+            raise NoAnswer(
+                said_by(error) + (f"; required schema: {needed}" if needed else "")
+            ) from None
 
     async def stop(self) -> None:
         """Restore the cluster and delete our keys, even if interrupted."""
@@ -215,8 +217,8 @@ class Guest(Databases):
                 await self.until_whole()
         except (TimeoutError, NodeFailed):
             lines = "; ".join(line for node in harmed for line in node.mending())
-            message = f"the cluster does not serve as before the run: {self.waits_for}"
-            self.failures.append(NodeFailed("", f"{message}. To mend it: {lines}"))
+            message = f"the cluster has not recovered after the run: {self.waits_for}"
+            self.failures.append(NodeFailed("", f"{message}. To restore it: {lines}"))
 
     # Links.
 

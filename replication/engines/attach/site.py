@@ -111,12 +111,12 @@ class Site(_Table):
         """Yield a message for each password variable or TLS file that this machine lacks."""
         if self.password_from and self.password_from not in os.environ:
             yield (
-                f"password_from: the environment has no {self.password_from}, expected: "
+                f"password_from: the environment variable {self.password_from} is not set; run: "
                 f"export {self.password_from}=..."
             )
         for key, name in self.tls.named().items() if self.tls else ():
             if not Path(name).is_file():
-                yield f"tls.{key}: there is no file {name}"
+                yield f"tls.{key}: file not found: {name}"
 
 
 def read_site(file: Path) -> Site:
@@ -139,17 +139,17 @@ def _problems(site: Site) -> Iterator[str]:
     for node, place in site.nodes.items():
         address, port = _split(place)
         if not address or (port and not (port.isdecimal() and 0 < int(port) < 65536)):
-            yield f'nodes.{node}: "{place}" is no address, expected "10.0.0.1" or "10.0.0.1:5433"'
+            yield f'nodes.{node}: "{place}" is not an address such as "10.0.0.1" or "10.0.0.1:5433"'
     for node in site.sentinels or ():
         if node not in site.nodes:
-            yield f"sentinels.{node}: there is no such node"
+            yield f"sentinels.{node}: no such node in [nodes]"
     for word, names in site.names.items():
         if word in OURS:
-            yield f"names.{word}: {{{word}}} has a meaning already, expected another word"
+            yield f"names.{word}: {{{word}}} is a built-in placeholder; choose another name"
         if missing := [node for node in site.nodes if node not in names]:
-            yield f"names.{word}: {', '.join(missing)} missing"
+            yield f"names.{word}: no value for {', '.join(missing)}"
     if site.tls is not None and site.tls.key and not site.tls.certificate:
-        yield "tls.certificate: missing, its key is there"
+        yield "tls.certificate: required when tls.key is set"
 
 
 def _split(place: str) -> tuple[str, str]:

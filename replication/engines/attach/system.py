@@ -43,9 +43,11 @@ def attached(file: str) -> Backend:
     site = read_site(Path(file))
     backend = load_backend(site.engine)
     if backend.engine is None:
-        raise ConfigError([f"{file}: {site.engine} is no real database"])
+        raise ConfigError(
+            [f"{file}: {site.engine} is not a real database, so it cannot be attached"]
+        )
     if unknown := [key for key in site.used() if key not in backend.engine.accepts]:
-        reason = f"{backend.engine.product or backend.title} is reached without it here"
+        reason = f"not supported for {backend.engine.product or backend.title}"
         raise ConfigError([f"{file}: {key}: {reason}" for key in unknown])
     attributes = {"site": site, "cannot": dict(_refusals(site))}
     engine: type[Any] = type(backend.engine.__name__, (backend.engine,), attributes)
@@ -69,9 +71,9 @@ def _refusals(site: Site) -> Iterator[tuple[str, str]]:
     for kind in FaultKind:
         missing = [command for command in kind.form.commands if command not in site.faults]
         if not kind.form.commands:
-            yield kind, "no command of [faults] does it"
+            yield kind, "no command in [faults] can inject this kind of fault"
         elif missing:
-            yield kind, f"[faults] has no command {' and no '.join(missing)}"
+            yield kind, f"[faults] has no {' or '.join(missing)} command"
 
 
 class AttachedNode:
@@ -153,7 +155,10 @@ class AttachedNode:
 
     def wipe(self) -> Evidence:
         """Refuse: the files of an attached node are never deleted."""
-        return Evidence(f"the files of {self.host.node} are not ours", False)
+        return Evidence(
+            f"{self.host.node} belongs to an attached cluster, so its files are never deleted",
+            False,
+        )
 
     async def _do(self, command: Command, peers: Sequence[str] = ()) -> Evidence:
         return await asyncio.shield(asyncio.ensure_future(self._do_whole(command, peers)))
@@ -167,7 +172,7 @@ class AttachedNode:
                 code, output = await asyncio.to_thread(_run, line)
                 done = shown = code == 0
             except subprocess.TimeoutExpired:
-                output = f"the command has not ended in {COMMAND_S:g} s"
+                output = f"the command timed out after {COMMAND_S:g} s"
                 done, shown = command in MENDED_BY, False  # assume that a fault took effect
             if done:
                 self._note(command, peers)

@@ -14,10 +14,10 @@ from pathlib import Path
 
 from replication.cluster.process import child_environment
 from replication.engines.commands import run_to_end
-from replication.engines.engine import LOG_FILE
+from replication.engines.engine import LOG_FILE, NodeExited
 from replication.engines.sandbox.namespaces import APART, namespaces
 from replication.protocol import NodeId
-from replication.system import DiskCounts, DiskState, Evidence, NoAnswer, NodeFailed
+from replication.system import DiskCounts, DiskState, Evidence, NoAnswer
 from replication.tasks import even_if_one_fails
 from replication.wording.phrases import plural
 
@@ -79,7 +79,7 @@ class Disk:
         """Discard the unsynced writes, or with ``torn`` some of them; return their amount."""
         await self._hand_over()
         lost = await self._tell(f"cut {torn:d}")
-        assert self._program is not None, "it has answered"
+        assert self._program is not None, "the disk server has just replied"
         await self._program.wait()
         self._program = None
         return lost
@@ -87,7 +87,7 @@ class Disk:
     async def end(self) -> None:
         """Unmount the disk, keeping all writes."""
         if self._program is not None:
-            assert self._program.stdin is not None, "it is a pipe"
+            assert self._program.stdin is not None, "stdin is a pipe"
             self._program.stdin.close()
             await self._program.wait()
             self._program = None
@@ -98,17 +98,17 @@ class Disk:
 
     async def _tell(self, words: str) -> dict[str, int]:
         async with self._asking:
-            assert self._program is not None, "it is there"
-            assert self._program.stdin is not None, "it is a pipe"
+            assert self._program is not None, "the disk is mounted"
+            assert self._program.stdin is not None, "stdin is a pipe"
             self._program.stdin.write(words.encode() + b"\n")
             return await self._answer(self._program)
 
     async def _answer(self, program: asyncio.subprocess.Process) -> dict[str, int]:
-        assert program.stdout is not None, "it is a pipe"
+        assert program.stdout is not None, "stdout is a pipe"
         line = await program.stdout.readline()
         if not line:
             node = self._folder.name
-            raise NodeFailed(node, f"the disk of {node} has failed; see {self._folder / LOG_FILE}")
+            raise NodeExited(node, f"the simulated disk of {node} failed", self._folder / LOG_FILE)
         reply: dict[str, int] = json.loads(line)
         return reply
 
@@ -149,16 +149,16 @@ class Disks:
             return []
         lost = await self._disks[node].cut(torn=torn)
         if not lost["bytes"]:
-            return [Evidence(f"{node} had synced all that it had written", True)]
-        part = "a part of " if torn else ""
+            return [Evidence(f"{node} had no unsynced writes", True)]
+        part = "part of " if torn else ""
         files = plural(lost["files"], "file")
-        message = f"{node} lost {part}{lost['bytes']:,} bytes in {files} that were not synced"
+        message = f"{node} lost {part}{lost['bytes']:,} unsynced bytes in {files}"
         return [Evidence(message, True)]
 
     async def set(self, node: NodeId, state: DiskState, *, is_running: bool) -> DiskCounts:
         """Replace a disk's faults; return how many operations faults have affected so far."""
         if not self._has_power(node):
-            raise NoAnswer(f"{node} has no power")
+            raise NoAnswer(f"{node} is powered off")
         if state.full:
             self._full.add(node)
         elif is_running:
@@ -173,7 +173,7 @@ class Disks:
         """Return evidence of whether a node exited while its disk was full."""
         was_full = node in self._full
         self._full.discard(node)
-        return Evidence(f"{node} ended by itself when its disk refused a write", was_full)
+        return Evidence(f"{node} exited after a write to its full disk failed", was_full)
 
     async def end(self) -> None:
         """Unmount all disks."""

@@ -90,7 +90,7 @@ class Files:
     def answer(self, what: int, number: int, asked: memoryview) -> bytes:
         """Execute a FUSE request on a node; raise OSError with the errno for the reply."""
         if what not in self._does:
-            raise OSError(errno.ENOSYS, "nobody needs it")
+            raise OSError(errno.ENOSYS, "unsupported FUSE operation")
         return self._does[what](self._nodes[number], asked)
 
     # Lookups, attributes and listings.
@@ -211,7 +211,7 @@ class Files:
     def _allocate(self, file: Node, asked: memoryview) -> bytes:
         _, offset, length, mode, _ = fuse.ALLOCATED.unpack_from(asked)
         if mode & ~fuse.ALLOCATE_MODES:
-            raise OSError(errno.EOPNOTSUPP, "no part is moved")
+            raise OSError(errno.EOPNOTSUPP, "unsupported fallocate mode")
         self._want_room()
         data = self._change(file)
         data.keep(offset, offset + length)
@@ -266,7 +266,7 @@ class Files:
 
     def _delete_folder(self, folder: Node, name: bytes) -> None:
         if os.listdir(os.path.join(os.fsencode(folder.place), name)):
-            raise OSError(errno.ENOTEMPTY, "there is something in it")
+            raise OSError(errno.ENOTEMPTY, "the directory is not empty")
         self._names.delete(folder, name)
 
     def _rename(self, folder: Node, asked: memoryview) -> bytes:
@@ -279,7 +279,7 @@ class Files:
 
     def _renamed(self, folder: Node, to: Node, how: int, names: bytes) -> bytes:
         if how & ~NO_REPLACE:
-            raise OSError(errno.EINVAL, "names are not exchanged")
+            raise OSError(errno.EINVAL, "unsupported rename flags")
         name, new = names.split(b"\0")
         moved = _inode(os.stat(name, dir_fd=folder.descriptor, follow_symlinks=False))
         try:
@@ -288,7 +288,7 @@ class Files:
             replaced = None
         if replaced is not None:
             if how & NO_REPLACE:
-                raise OSError(errno.EEXIST, "there is one")
+                raise OSError(errno.EEXIST, "the target exists")
             if _inode(replaced) == moved:
                 return b""  # two names of one file: both stay
             if stat.S_ISDIR(replaced.st_mode):
@@ -315,7 +315,7 @@ class Files:
 
     def _write_journal(self) -> None:
         for node in list(self._unsynced):
-            assert node.unsynced is not None, "it is among them"
+            assert node.unsynced is not None, "every node in this set has unsynced data"
             if node.unsynced.replaces:
                 self._written(node)
             else:

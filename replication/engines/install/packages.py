@@ -129,7 +129,7 @@ def how_to_get(name: str, package: Package) -> str:
     ways = [f"replication systems --get {name}"]
     if package.debian and not package.maven and shutil.which("apt-get"):
         ways.append(f"apt-get install {' '.join(package.debian)}")
-    return f"expected: {', or '.join(ways)}"
+    return f"to install it, run: {', or '.join(ways)}"
 
 
 # Fetching.
@@ -179,21 +179,25 @@ def fetch(name: str, package: Package, debian: Sequence[str]) -> Iterator[str]:
     try:
         for start in range(0, len(debian), AT_ONCE):
             batch = debian[start : start + AT_ONCE]
-            yield f"fetching {', '.join(batch)}"
+            yield f"downloading {', '.join(batch)}"
             _run(["apt-get", "download", *batch], folder)
             for archive in folder.glob("*.deb"):
                 _run(["dpkg-deb", "--extract", archive.name, "."], folder)
                 archive.unlink()
         _relink(folder)
         if package.maven:
-            yield f"fetching {', '.join(package.maven)} and what it needs"
+            yield f"downloading {', '.join(package.maven)} with dependencies"
             _fetch_jars(name, package.maven, folder)
-        yield "looking whether it works"
+        yield "checking the installation"
         installation = find(name, package, folder)
         if installation.missing:
-            raise NotFetched(f"{name} lacks {', '.join(installation.missing)} all the same")
+            raise NotFetched(
+                f"{name} was downloaded, but {', '.join(installation.missing)} is still missing"
+            )
         if package.version and not version(package, installation):
-            raise NotFetched(f"{name} was fetched and does not run: {' '.join(package.version)}")
+            raise NotFetched(
+                f"{name} was downloaded, but this command fails: {' '.join(package.version)}"
+            )
         final = CACHE / (package.folder or name)
         shutil.rmtree(final, ignore_errors=True)
         folder.rename(final)
@@ -207,10 +211,12 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
     It is installed directly in its final folder, because its programs embed their install path.
     """
     if not package.conda:
-        raise ConfigError([f"{name}: conda-forge has no newer one; leave out --newest"])
+        raise ConfigError([f"{name}: conda-forge has no newer release; omit --newest"])
     client = next(filter(shutil.which, CONDA), None)
     if client is None:
-        raise NotFetched(f"--newest takes {', '.join(CONDA[:-1])} or {CONDA[-1]}, and none is here")
+        raise NotFetched(
+            f"--newest needs {', '.join(CONDA[:-1])} or {CONDA[-1]}, but none is installed"
+        )
     final = CACHE / (package.folder or name)
     backup = final.with_suffix(".before")
     shutil.rmtree(backup, ignore_errors=True)
@@ -218,13 +224,15 @@ def fetch_newest(name: str, package: Package) -> Iterator[str]:
     if final.exists():
         final.rename(backup)
     try:
-        yield f"fetching {', '.join(package.conda)}"
+        yield f"downloading {', '.join(package.conda)}"
         channel_options = ["--channel", "conda-forge", "--override-channels"]
         _run([client, "create", "--yes", "--prefix", str(final), *channel_options, *package.conda])
-        yield "looking whether it works"
+        yield "checking the installation"
         installation = find(name, package, final)
         if installation.missing or not version(package, installation):
-            raise NotFetched(f"{name} was fetched and does not run: {' '.join(package.version)}")
+            raise NotFetched(
+                f"{name} was downloaded, but this command fails: {' '.join(package.version)}"
+            )
     except BaseException:
         shutil.rmtree(final, ignore_errors=True)
         if backup.exists():
@@ -278,12 +286,12 @@ def _run(
             env=env,
         )
     except FileNotFoundError:
-        raise NotFetched(f"{command[0]} is not installed, and would fetch it") from None
+        raise NotFetched(f"the download needs {command[0]}, which is not installed") from None
     if result.returncode:
-        output = (result.stderr + result.stdout).strip() or "it says nothing"
+        output = (result.stderr + result.stdout).strip() or "failed without output"
         first = re.search(r"(?:^E: |\[ERROR\] )(\S.*)", output, re.MULTILINE)  # apt's and Maven's
         why = first[1] if first else output.splitlines()[-1]
         if why.startswith("Unable to locate package"):
-            why += "; expected: apt-get update before, as root"
+            why += "; run apt-get update as root first"
         raise NotFetched(f"{' '.join(command[:2])}: {why}")
     return result.stdout

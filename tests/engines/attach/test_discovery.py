@@ -1,6 +1,6 @@
-"""Files for ``attach:`` from what describes a cluster: Compose, Kubernetes, SSH.
+"""Site files for ``attach:`` generated from Compose, Kubernetes and SSH host lists.
 
-None of these programs runs here. Their commands are given to stand-ins, ``support.strangers``.
+The real tools never run here: ``harness.fake_commands`` replaces them.
 """
 
 import asyncio
@@ -46,17 +46,17 @@ services:
 """
 
 
-def written(folder: Path, name: str, text: str | bytes, engine: str | None = None) -> Any:
-    """Return the tables that are written for a file."""
+def generate_site(folder: Path, name: str, text: str | bytes, engine: str | None = None) -> Any:
+    """Save an input file and return the parsed site file that is generated from it."""
     file = folder / name
     file.parent.mkdir(exist_ok=True)
     file.write_bytes(text.encode() if isinstance(text, str) else text)
     return tomllib.loads(describe(file, engine))
 
 
-def refused(folder: Path, name: str, text: str, engine: str | None = None) -> str:
+def generation_error(folder: Path, name: str, text: str, engine: str | None = None) -> str:
     with pytest.raises(ConfigError) as caught:
-        written(folder, name, text, engine)
+        generate_site(folder, name, text, engine)
     (problem,) = caught.value.problems
     assert "\n" not in problem
     return problem
@@ -76,17 +76,19 @@ def refused(folder: Path, name: str, text: str, engine: str | None = None) -> st
         ).encode(),
     ],
 )
-def test_a_compose_file_is_read_however_it_was_saved(tmp_path: Path, saved: bytes) -> None:
-    found = written(tmp_path / "My Shop", "compose.yaml", saved)
-    assert found["engine"] == "etcd"
-    assert (found["user"], found["password_from"]) == ("root", "ETCD_ROOT_PASSWORD")
-    assert found["nodes"] == {
+def test_compose_file_is_read_in_any_encoding_and_syntax_variant(
+    tmp_path: Path, saved: bytes
+) -> None:
+    site = generate_site(tmp_path / "My Shop", "compose.yaml", saved)
+    assert site["engine"] == "etcd"
+    assert (site["user"], site["password_from"]) == ("root", "ETCD_ROOT_PASSWORD")
+    assert site["nodes"] == {
         "n1": "127.0.0.1:23791",
         "n2": "10.1.2.3:23792",
         "n3": "127.0.0.1:23800",
     }
-    assert found["names"] == {"service": {"n1": "etcd1", "n2": "etcd2", "n3": "etcd3"}}
-    assert "disconnect myshop_default " in found["faults"]["cut"]
+    assert site["names"] == {"service": {"n1": "etcd1", "n2": "etcd2", "n3": "etcd3"}}
+    assert "disconnect myshop_default " in site["faults"]["cut"]
 
 
 PODS = {
@@ -122,26 +124,26 @@ PODS = {
 }
 
 
-def test_pods_are_reached_by_names_that_outlive_them(tmp_path: Path) -> None:
-    found = written(tmp_path, "pods.json", json.dumps(PODS, indent=4))
-    assert found["engine"] == "postgresql"
-    assert found["nodes"]["n2"] == "pg-1.pg-headless.shop.svc"
-    assert (found["user"], found["password_from"]) == ("shop", "POSTGRESQL_PASSWORD")
+def test_pods_are_addressed_by_stable_dns_names(tmp_path: Path) -> None:
+    site = generate_site(tmp_path, "pods.json", json.dumps(PODS, indent=4))
+    assert site["engine"] == "postgresql"
+    assert site["nodes"]["n2"] == "pg-1.pg-headless.shop.svc"
+    assert (site["user"], site["password_from"]) == ("shop", "POSTGRESQL_PASSWORD")
     assert "get secret pg " in describe(tmp_path / "pods.json", None)
 
 
-def test_a_pod_that_nobody_makes_anew_is_not_deleted(tmp_path: Path) -> None:
-    alone: Any = json.loads(json.dumps(PODS))
-    del alone["items"][1]["metadata"]["ownerReferences"]
-    assert written(tmp_path, "pods.json", json.dumps(alone))["faults"] == {}
-    assert "so none is struck" in describe(tmp_path / "pods.json", None)
+def test_pod_without_a_controller_is_never_deleted(tmp_path: Path) -> None:
+    pods: Any = json.loads(json.dumps(PODS))
+    del pods["items"][1]["metadata"]["ownerReferences"]
+    assert generate_site(tmp_path, "pods.json", json.dumps(pods))["faults"] == {}
+    assert "No faults can be injected" in describe(tmp_path / "pods.json", None)
 
 
 HOSTS = "# our databases\nadmin@10.0.0.1\n\n  admin@10.0.0.2\t# the old one\nssh://admin@10.0.0.3:2222\n"
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "engine", "done"),
+    ("name", "text", "engine", "expected_calls"),
     [
         (
             "compose.yaml",
@@ -183,30 +185,30 @@ HOSTS = "# our databases\nadmin@10.0.0.1\n\n  admin@10.0.0.2\t# the old one\nssh
         ),
     ],
 )
-def test_commands_are_what_these_programs_take(
+def test_generated_fault_commands_are_valid_for_each_tool(
     tmp_path: Path,
     monkeypatch: pytest.MonkeyPatch,
     name: str,
     text: str,
     engine: str | None,
-    done: dict[str, list[str]],
+    expected_calls: dict[str, list[str]],
 ) -> None:
-    programs, notes, file = tmp_path / "bin", tmp_path / "notes", tmp_path / "shop" / name
+    programs, call_log, file = tmp_path / "bin", tmp_path / "notes", tmp_path / "shop" / name
     programs.mkdir()
     fake_commands.install(programs)
     monkeypatch.setenv("PATH", f"{programs}{os.pathsep}{os.environ['PATH']}")
-    monkeypatch.setenv("STRANGERS", str(notes))
-    written(file.parent, name, text, engine)
+    monkeypatch.setenv("FAKE_COMMANDS_LOG", str(call_log))
+    generate_site(file.parent, name, text, engine)
     shop = tmp_path / "shop.toml"
     shop.write_text(describe(file, engine))
     site = read_site(shop)
-    assert set(site.faults) == set(done)
+    assert set(site.faults) == set(expected_calls)
     nodes = {
-        each: AttachedNode(Host(each, address, address, tmp_path), site)
-        for each, address in site.addresses.items()
+        key: AttachedNode(Host(key, address, address, tmp_path), site)
+        for key, address in site.addresses.items()
     }
     cuts = [LinkRule("n1", "n2", loss=1.0), LinkRule("n1", "n3", loss=1.0)]
-    acts = {
+    actions = {
         "kill": nodes["n1"].kill,
         "start": lambda: nodes["n1"].start(()),
         "stop": nodes["n1"].terminate,
@@ -216,14 +218,14 @@ def test_commands_are_what_these_programs_take(
         "heal": lambda: cut_off(nodes, []),
     }
 
-    async def use() -> None:
-        for each in ("kill", "start", "stop", "start", "pause", "resume", "cut", "heal"):
-            if each in done:
-                notes.write_text("")
-                await acts[each]()
-                assert notes.read_text().splitlines() == done[each]
+    async def run_commands() -> None:
+        for key in ("kill", "start", "stop", "start", "pause", "resume", "cut", "heal"):
+            if key in expected_calls:
+                call_log.write_text("")
+                await actions[key]()
+                assert call_log.read_text().splitlines() == expected_calls[key]
 
-    asyncio.run(use())
+    asyncio.run(run_commands())
 
 
 SERVICES = """\
@@ -234,38 +236,48 @@ services:
 
 
 @pytest.mark.parametrize(
-    ("name", "text", "engine", "words"),
+    ("name", "text", "engine", "message"),
     [
         ("a.yml", "services:\n\ta: 1", None, "a.yml: line 2: found character '\\t' that cannot"),
-        ("a.yml", "services: [a]", None, "services: expected a table with a table for each"),
-        ("a.yml", "services:\n  a:\n    image: nginx", None, "no service runs etcd, postgresql or"),
+        ("a.yml", "services: [a]", None, "services: expected a mapping from names to definitions"),
+        (
+            "a.yml",
+            "services:\n  a:\n    image: nginx",
+            None,
+            "no service has an image of etcd, postgresql or",
+        ),
         ("a.yml", SERVICES.replace("[2:5432]", "[5432]"), None, 'ports: ["5432:5432"]'),
-        ("a.yml", SERVICES.replace("[2:5432]", "[x]"), None, 'services.b: "x" is no port'),
-        ("a.yml", SERVICES.partition("  b")[0], None, "a alone runs postgresql"),
-        ("a.yml", SERVICES, "mysql", '"mysql" can\'t be described this way'),
-        ("a.json", '{"kind": "Service"}', None, "it is a Service, expected the output of"),
+        (
+            "a.yml",
+            SERVICES.replace("[2:5432]", "[x]"),
+            None,
+            'services.b: "x" is not a port mapping',
+        ),
+        ("a.yml", SERVICES.partition("  b")[0], None, "only a runs postgresql"),
+        ("a.yml", SERVICES, "mysql", 'cannot generate a site file for "mysql"'),
+        ("a.json", '{"kind": "Service"}', None, "the input is a Service, expected the output of"),
         ("a.json", '{"kind": ', None, "a.json: line 1: Expecting value"),
-        ("a.txt", "db1\ndb2", None, "which database runs on these hosts? Say --engine etcd"),
+        ("a.txt", "db1\ndb2", None, "a host list does not name the database; add --engine etcd"),
         ("a.txt", "db1\ndb1", "etcd", "db1 is listed twice"),
         ("a.txt", "db1; reboot\ndb2", "etcd", "expected a Compose file, the output of"),
         ("a.txt", "-oProxyCommand=reboot\ndb2", "etcd", "expected a Compose file, the output of"),
         ("a.txt", "", "etcd", "expected a Compose file, the output of"),
     ],
 )
-def test_what_is_no_cluster_is_refused_with_the_reason(
-    tmp_path: Path, name: str, text: str, engine: str | None, words: str
+def test_invalid_input_is_rejected_with_the_reason(
+    tmp_path: Path, name: str, text: str, engine: str | None, message: str
 ) -> None:
-    assert words in refused(tmp_path, name, text, engine)
+    assert message in generation_error(tmp_path, name, text, engine)
 
 
-def test_the_command_prints_the_file_or_writes_it(tmp_path: Path) -> None:
+def test_new_attach_prints_or_writes_the_site_file(tmp_path: Path) -> None:
     compose, shop = tmp_path / "compose.yaml", tmp_path / "shop.toml"
     compose.write_text(COMPOSE)
     printed = CliRunner().invoke(main, ["new", "--attach", str(compose)])
     assert printed.exit_code == 0
-    told = CliRunner().invoke(main, ["new", str(shop), "--attach", str(compose)])
+    result = CliRunner().invoke(main, ["new", str(shop), "--attach", str(compose)])
     assert (
-        told.output
+        result.output
         == f"{shop} is written; try: replication run real-crash --leader attach:{shop}\n"
     )
     assert shop.read_text() == printed.output

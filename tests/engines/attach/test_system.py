@@ -1,4 +1,4 @@
-"""Clusters that run already: what may be done to them, and what is never done."""
+"""Attached clusters: site files, fault commands, and cleanup after a run."""
 
 import asyncio
 import os
@@ -10,7 +10,7 @@ import pytest
 import uvloop
 
 from leaderless.cassandra import Cassandra, CassandraSettings
-from leaderless.cassandra import backend as ours
+from leaderless.cassandra import backend as cassandra_backend
 from replication import api
 from replication.engines.attach import run, system
 from replication.engines.attach.partitions import cuts
@@ -42,33 +42,34 @@ def shop(tmp_path: Path) -> Path:
     return path
 
 
-def judge(shop: Path, scenario: str, *overrides: str) -> None:
+def check_scenario(shop: Path, scenario: str, *overrides: str) -> None:
     chosen = api.load_scenario(scenario, [f'cluster.leader="attach:{shop}"', *overrides])
     refuse(chosen.plan, (Family.LEADER,))
 
 
-def refused(shop: Path, scenario: str, *overrides: str) -> str:
+def preflight_error(shop: Path, scenario: str, *overrides: str) -> str:
     with pytest.raises(ConfigError) as caught:
-        judge(shop, scenario, *overrides)
+        check_scenario(shop, scenario, *overrides)
     return str(caught.value)
 
 
-def test_a_fault_without_a_command_is_refused_before_the_run(shop: Path) -> None:
+def test_fault_without_a_command_is_rejected_before_the_run(shop: Path) -> None:
     refuse(
         api.load_scenario("real-crash", [f'cluster.leader="attach:{shop}"']).plan, (Family.LEADER,)
     )
-    assert "pause can't be done to etcd (shop): [faults] has no command resume" in refused(
-        shop, "real-pause"
+    assert (
+        "cannot inject pause into etcd (shop): [faults] has no resume command"
+        in preflight_error(shop, "real-pause")
     )
-    assert "partition can't be done to etcd (shop)" in refused(shop, "real-partition")
+    assert "cannot inject partition into etcd (shop)" in preflight_error(shop, "real-partition")
 
 
-def test_the_nodes_of_the_scenario_are_those_of_the_cluster(shop: Path) -> None:
-    words = refused(shop, "real-crash", "cluster.nodes=5")
-    assert "the scenario is for n1, n2, n3, n4, n5, the cluster has n1, n2, n3" in words
+def test_scenario_nodes_must_match_the_cluster(shop: Path) -> None:
+    message = preflight_error(shop, "real-crash", "cluster.nodes=5")
+    assert "the scenario has nodes n1, n2, n3, n4, n5, but the cluster has n1, n2, n3" in message
 
 
-def test_every_mistake_in_the_file_is_named(shop: Path) -> None:
+def test_every_error_in_the_site_file_is_reported(shop: Path) -> None:
     shop.write_text(SHOP.replace("prefix", "prefixes").replace("start", "begin"))
     with pytest.raises(ConfigError) as caught:
         attached(str(shop))
@@ -79,41 +80,41 @@ def test_every_mistake_in_the_file_is_named(shop: Path) -> None:
     )
 
 
-def node_of(shop: Path) -> AttachedNode:
+def attached_node(shop: Path) -> AttachedNode:
     engine = attached(str(shop)).engine
     assert engine is not None
     assert engine.site is not None
     return AttachedNode(Host("n1", "10.0.0.1", "10.0.0.1", Path()), engine.site)
 
 
-def test_what_a_command_says_is_the_evidence(shop: Path) -> None:
-    node = node_of(shop)
+def test_command_output_is_the_fault_evidence(shop: Path) -> None:
+    node = attached_node(shop)
 
-    async def use() -> None:
-        dead = await node.kill()
-        assert (dead.words, dead.shown) == ("kill n1: n1 at 10.0.0.1 is dead", True)
+    async def exercise() -> None:
+        killed = await node.kill()
+        assert (killed.words, killed.shown) == ("kill n1: n1 at 10.0.0.1 is dead", True)
         assert not node.is_running
         await node.release()
-        assert node.is_running, "it is left as it was found"
-        still = await node.pause()
-        assert (still.words, still.shown) == ("pause n1: exit code 7", False)
+        assert node.is_running, "the node is restored"
+        paused = await node.pause()
+        assert (paused.words, paused.shown) == ("pause n1: exit code 7", False)
         assert not node.paused
 
-    asyncio.run(use())
+    asyncio.run(exercise())
 
 
-def test_an_interrupted_command_is_undone_all_the_same(shop: Path, tmp_path: Path) -> None:
+def test_interrupted_fault_command_is_still_undone(shop: Path, tmp_path: Path) -> None:
     """Ctrl-C may come while a node is being killed."""
-    done, go_on = tmp_path / "done", tmp_path / "go on"
-    os.mkfifo(go_on)
-    kill, start = f"cat '{go_on}'; echo killed >> '{done}'", f"echo started >> '{done}'"
+    done, fifo = tmp_path / "done", tmp_path / "go on"
+    os.mkfifo(fifo)
+    kill, start = f"cat '{fifo}'; echo killed >> '{done}'", f"echo started >> '{done}'"
     faults = f'[faults]\nkill = "{kill}"\nstart = "{start}"\n'
     shop.write_text(SHOP.partition("[faults]")[0] + faults)
-    node = node_of(shop)
+    node = attached_node(shop)
 
     async def interrupt() -> None:
         killing = asyncio.create_task(node.kill())
-        opened = await asyncio.to_thread(go_on.open, "w")  # returns when the command has begun
+        opened = await asyncio.to_thread(fifo.open, "w")  # returns when the command has begun
         killing.cancel()
         with pytest.raises(asyncio.CancelledError):
             await killing
@@ -125,27 +126,27 @@ def test_an_interrupted_command_is_undone_all_the_same(shop: Path, tmp_path: Pat
     assert done.read_text().split() == ["killed", "started"]
 
 
-def test_a_node_that_a_command_starts_outlives_us(shop: Path) -> None:
-    """It is in no process group of ours, which Ctrl-C ends, and has no file or pipe of ours."""
+def test_node_started_by_a_command_outlives_the_runner(shop: Path) -> None:
+    """It shares no process group, which Ctrl-C would kill, and no descriptor with the runner."""
     shop.write_text(SHOP.replace("exit 7", "sleep 60 & echo $!"))
-    ours, other = os.pipe()
-    os.set_inheritable(ours, True)
-    evidence = uvloop.run(node_of(shop).pause())
+    inherited, other = os.pipe()
+    os.set_inheritable(inherited, True)
+    evidence = uvloop.run(attached_node(shop).pause())
     os.close(other)
     pid = int(evidence.words.split()[-1])
     try:
-        assert not Path(f"/proc/{pid}/fd/{ours}").exists()
+        assert not Path(f"/proc/{pid}/fd/{inherited}").exists()
         assert os.getsid(pid) != os.getsid(0)
         assert not Path(f"/proc/{pid}/fd/1").readlink().name.startswith("pipe")
     finally:
         os.kill(pid, signal.SIGKILL)
-        os.close(ours)
+        os.close(inherited)
 
 
-def test_a_foreign_cassandra_may_have_done_a_compare_and_set_that_it_called_unavailable(
+def test_unavailable_compare_and_set_is_indefinite_on_attached_cassandra(
     shop: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It may have Paxos v1. Ours has v2, which says so only before it proposes anything."""
+    """It may use Paxos v1. Our clusters use v2, which reports this only before proposing."""
 
     async def unavailable(*_: object) -> None:
         raise QuorumUnreachable(2, 1)
@@ -153,11 +154,14 @@ def test_a_foreign_cassandra_may_have_done_a_compare_and_set_that_it_called_unav
     monkeypatch.setattr(Cassandra, "_ask", unavailable)
     shop.write_text(SHOP.replace("etcd", "cassandra"))
     host = Host("n1", "", "", Path())
-    for backend, told in ((attached(str(shop)), Indefinite), (ours, QuorumUnreachable)):
+    for backend, expected_error in (
+        (attached(str(shop)), Indefinite),
+        (cassandra_backend, QuorumUnreachable),
+    ):
         assert backend.engine is not None
         engine = backend.engine(CassandraSettings(), {"n1": host})
         for old in (None, "old"):
-            with pytest.raises(told):
+            with pytest.raises(expected_error):
                 asyncio.run(engine.swap(host, "k", old, "new"))
 
 
@@ -168,50 +172,52 @@ tls = { ca = "ca.pem", verify = true }
 """
 
 
-def test_ports_and_login_are_those_of_the_file(shop: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_ports_and_credentials_come_from_the_site_file(
+    shop: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     text = SHOP.replace('"10.0.0.2"', '"db2:2380"').replace('"10.0.0.3"', '"[::1]:2381"')
     shop.write_text(LOGIN + text)
     site = read_site(shop)
     assert site.addresses == {"n1": "10.0.0.1", "n2": "db2", "n3": "::1"}
     assert [site.ports(node, (2379,)) for node in site.nodes] == [{}, {2379: 2380}, {2379: 2381}]
     monkeypatch.delenv("SHOP_PASSWORD", raising=False)
-    words = refused(shop, "real-crash")
-    assert "password_from: the environment has no SHOP_PASSWORD" in words
-    assert f"tls.ca: there is no file {shop.parent / 'ca.pem'}" in words
+    message = preflight_error(shop, "real-crash")
+    assert "password_from: the environment variable SHOP_PASSWORD is not set" in message
+    assert f"tls.ca: file not found: {shop.parent / 'ca.pem'}" in message
     monkeypatch.setenv("SHOP_PASSWORD", "se cret")
     (shop.parent / "ca.pem").touch()
-    judge(shop, "real-crash")
+    check_scenario(shop, "real-crash")
     assert site.password == "se cret"
 
 
 @pytest.mark.parametrize(
-    ("engine", "line", "words"),
+    ("engine", "line", "message"),
     [
-        ("etcd", 'database = "shop"', "database: etcd is reached without it here"),
-        ("etcd", "tls = { verify = false }", "tls.verify: etcd is reached without it here"),
-        ("zookeeper", 'user = "shop"', "user: ZooKeeper is reached without it here"),
-        ("redis", "sentinels = { n4 = 1 }", "sentinels.n4: there is no such node"),
-        ("redis", 'tls = { key = "a" }', "tls.certificate: missing, its key is there"),
+        ("etcd", 'database = "shop"', "database: not supported for etcd"),
+        ("etcd", "tls = { verify = false }", "tls.verify: not supported for etcd"),
+        ("zookeeper", 'user = "shop"', "user: not supported for ZooKeeper"),
+        ("redis", "sentinels = { n4 = 1 }", "sentinels.n4: no such node in [nodes]"),
+        ("redis", 'tls = { key = "a" }', "tls.certificate: required when tls.key is set"),
     ],
 )
-def test_what_a_driver_does_not_take_is_refused(
-    shop: Path, engine: str, line: str, words: str
+def test_unsupported_site_keys_are_rejected(
+    shop: Path, engine: str, line: str, message: str
 ) -> None:
     shop.write_text(f"{line}\n{SHOP.replace('etcd', engine)}")
     with pytest.raises(ConfigError) as caught:
         attached(str(shop))
-    assert caught.value.problems == (f"{shop}: {words}",)
+    assert caught.value.problems == (f"{shop}: {message}",)
 
 
 @pytest.mark.parametrize("place", ["", "10.0.0.1:", "10.0.0.1:x", "10.0.0.1:70000", ":2379"])
-def test_an_address_is_one(shop: Path, place: str) -> None:
+def test_invalid_address_is_rejected(shop: Path, place: str) -> None:
     shop.write_text(SHOP.replace("10.0.0.1", place))
     with pytest.raises(ConfigError, match=r"nodes\.n1"):
         attached(str(shop))
 
 
-class Foreign:
-    """A cluster that isn't ours: its second node leads, and passes a write on late."""
+class FakeAttachedEngine:
+    """An attached cluster whose second node is the leader and replicates one write late."""
 
     def __init__(self) -> None:
         self.hosts = {node: Host(node, "", "", Path()) for node in ("n1", "n2")}
@@ -236,43 +242,46 @@ class Foreign:
         return f"delete {prefix}"
 
 
-def test_our_keys_go_and_no_others() -> None:
-    cluster: Any = Foreign()
+def test_cleanup_deletes_only_the_test_keys() -> None:
+    cluster: Any = FakeAttachedEngine()
     assert asyncio.run(tidy(cluster, ["n1", "n2"], "mine/run/")) == ""
     assert cluster.keys == {"theirs"}
     assert cluster.moved_out == ["n1", "n2"]
 
 
-def test_keys_that_cannot_be_deleted_are_named_with_the_command(
+def test_failed_cleanup_reports_the_manual_delete_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    cluster: Any = Foreign()
+    cluster: Any = FakeAttachedEngine()
     monkeypatch.setattr(run, "TIDY_S", 0.01)
-    told = asyncio.run(tidy(cluster, ["n1"], "mine/run/"))
-    assert told == "keys of ours are left (n1 still has some). To delete them: delete mine/run/"
+    problem = asyncio.run(tidy(cluster, ["n1"], "mine/run/"))
+    assert (
+        problem
+        == "test keys remain in the cluster (still present on n1). To delete them: delete mine/run/"
+    )
 
 
-def test_ctrl_c_does_not_stop_what_leaves_a_cluster_whole() -> None:
+def test_cancellation_does_not_interrupt_cleanup() -> None:
     async def interrupt() -> list[str]:
-        done, go_on = [], asyncio.Event()
+        done, proceed = [], asyncio.Event()
 
-        async def leave() -> None:
-            await go_on.wait()
+        async def clean_up() -> None:
+            await proceed.wait()
             done.append("left")
 
-        leaving = asyncio.create_task(to_its_end(leave()))
+        cleanup = asyncio.create_task(to_its_end(clean_up()))
         for _ in range(3):
             await asyncio.sleep(0)
-            leaving.cancel()
-        go_on.set()
+            cleanup.cancel()
+        proceed.set()
         with pytest.raises(asyncio.CancelledError):
-            await leaving
+            await cleanup
         return done
 
     assert asyncio.run(interrupt()) == ["left"]
 
 
-def test_who_refuses_us_is_quoted() -> None:
+def test_driver_error_message_is_extracted() -> None:
     assert said_by(ValueError(1045, "Access denied for user 'shop'")) == (
         "Access denied for user 'shop'"
     )
@@ -281,61 +290,63 @@ def test_who_refuses_us_is_quoted() -> None:
     assert said_by(TimeoutError()) == "TimeoutError"
 
 
-def test_a_start_that_fails_is_tried_again(
+def test_failed_start_command_is_retried(
     shop: Path, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(system, "AGAIN_S", 0.0)
     start = f"echo x >> {tmp_path}/tries; test $(wc -l < {tmp_path}/tries) = 3"
     shop.write_text(SHOP.replace('start = "true"', f'start = "{start}"'))
-    node = node_of(shop)
+    node = attached_node(shop)
 
-    async def use() -> None:
+    async def exercise() -> None:
         await node.kill()
         await node.release()
 
-    asyncio.run(use())
+    asyncio.run(exercise())
     assert node.is_running
 
 
-def between(one: str, other: str) -> list[LinkRule]:
-    """Return the rules of a partition: "n1 n2" from "n3"."""
+def partition_rules(one: str, other: str) -> list[LinkRule]:
+    """Return the link rules that partition two groups of nodes, such as "n1 n2" and "n3"."""
     pairs = [(here, there) for here in one.split() for there in other.split()]
     return [LinkRule(*link, loss=1.0) for pair in pairs for link in (pair, pair[::-1])]
 
 
-def test_as_few_nodes_as_will_do_are_cut_off() -> None:
+def test_partition_isolates_as_few_nodes_as_possible() -> None:
     nodes = ["n1", "n2", "n3", "n4", "n5"]
-    assert cuts(between("n3 c1", "n1 n2 n4 n5 c2"), nodes) == {"n3": ["n1", "n2", "n4", "n5"]}
-    assert cuts(between("n1 n2", "n3 n4 n5"), nodes) == {
+    assert cuts(partition_rules("n3 c1", "n1 n2 n4 n5 c2"), nodes) == {
+        "n3": ["n1", "n2", "n4", "n5"]
+    }
+    assert cuts(partition_rules("n1 n2", "n3 n4 n5"), nodes) == {
         "n1": ["n3", "n4", "n5"],
         "n2": ["n3", "n4", "n5"],
     }
-    assert cuts(between("c1", "n1"), nodes) == {}
+    assert cuts(partition_rules("c1", "n1"), nodes) == {}
 
 
-def test_a_partition_that_a_command_cannot_make_is_refused(shop: Path) -> None:
+def test_partition_that_the_cut_command_cannot_create_is_rejected(shop: Path) -> None:
     shop.write_text(SHOP + 'cut = "true"\nheal = "true"\n')
-    judge(shop, "real-partition")
+    check_scenario(shop, "real-partition")
     one_way = ('fault[1].shape="one-way"', 'fault[1].target="n1"')
-    assert "commands cut links both ways" in refused(shop, "real-partition", *one_way)
+    assert "cannot create a one-way partition" in preflight_error(shop, "real-partition", *one_way)
     five = SHOP.replace("[faults]", "").replace(" }\n", ', n4 = "d", n5 = "e" }\n[faults]\n')
     shop.write_text(five + 'cut = "true"\nheal = "true"\n')
-    words = "[faults] cut takes a node off from all others, since it has no {peers}"
-    assert words in refused(shop, "real-partition", "cluster.nodes=5")
+    message = "has no {peers} placeholder, so it can only isolate a node from all others"
+    assert message in preflight_error(shop, "real-partition", "cluster.nodes=5")
     shop.write_text(five + 'cut = "echo {peers}"\nheal = "true"\n')
-    judge(shop, "real-partition", "cluster.nodes=5")
+    check_scenario(shop, "real-partition", "cluster.nodes=5")
 
 
-def test_links_are_healed_also_if_nobody_asks_for_it(shop: Path) -> None:
+def test_release_heals_a_remaining_partition(shop: Path) -> None:
     shop.write_text(SHOP + 'cut = "echo not to {peers}"\nheal = "echo whole"\n')
-    node = node_of(shop)
+    node = attached_node(shop)
 
-    async def use() -> None:
-        (said,) = await node.cut_off(["10.0.0.2", "10.0.0.3"])
-        assert said == Evidence("cut n1: not to 10.0.0.2,10.0.0.3", True)
+    async def exercise() -> None:
+        (evidence,) = await node.cut_off(["10.0.0.2", "10.0.0.3"])
+        assert evidence == Evidence("cut n1: not to 10.0.0.2,10.0.0.3", True)
         assert node.cut_off_from
         await node.release()
         assert not node.cut_off_from
         assert list(node.mending()) == ["echo whole"]
 
-    asyncio.run(use())
+    asyncio.run(exercise())

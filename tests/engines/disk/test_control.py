@@ -1,4 +1,4 @@
-"""What real databases lose in a power cut, and what is left of their disks when a run ends."""
+"""Data loss of real databases on power loss, and cleanup of their simulated disks."""
 
 import json
 import os
@@ -29,36 +29,36 @@ SHORT = (
     *("run.duration=4s", "fault[1].at=3s", "fault[1].for=100ms"),
     *("workload.keys.count=300", "run.settle=1s"),
 )
-# CAMPAIGN=1 tries all of it, which takes a quarter of an hour.
+# CAMPAIGN=1 runs all cases, which takes about 15 minutes.
 CAMPAIGN = "CAMPAIGN" in os.environ
-# When a run is ended: before its disks are there, while they are made, under load, in the dark, and
-# while nodes come back.
+# When to interrupt a run: before and while its disks are mounted, under load, during the power
+# loss, and while the nodes restart.
 MOMENTS_S = [0.3, 0.8, 1.5, 2, 3, 4, 5, 5.5, 6, 8] if CAMPAIGN else [2]
 
 
-def powerless(name: str, runs: Path, *overrides: str) -> SideFindings:
-    """Return what was found of a database whose nodes all lost power."""
+def run_power_loss(name: str, runs: Path, *overrides: str) -> SideFindings:
+    """Return the findings for a database whose nodes all lost power."""
     place_of(name)
     chosen = api.load_scenario("power-cut", [f"cluster.leader={name}", *SHORT, *overrides])
     side = api.run(chosen, (Family.LEADER,), runs=runs).sides["leader"]
     assert side.problems == []
-    words = [each for each in side.faults[0].evidence if "synced" in each]
-    assert len(words) == 3, "each node says what it lost"
+    evidence = [line for line in side.faults[0].evidence if "synced" in line]
+    assert len(evidence) == 3, "each node reports what it lost"
     return side
 
 
-def lost(side: SideFindings) -> int:
+def lost_writes(side: SideFindings) -> int:
     return side.findings["durability"].counts["lost"]
 
 
 def test_etcd_syncs_before_it_acknowledges(tmp_path: Path) -> None:
-    assert lost(powerless("etcd", tmp_path)) == 0
+    assert lost_writes(run_power_loss("etcd", tmp_path)) == 0
 
 
-def test_redis_loses_what_it_had_not_synced(tmp_path: Path) -> None:
-    """It syncs every second, or never: then all is lost since the cluster was made."""
-    side = powerless("redis", tmp_path, "leader.redis.synced=no")
-    assert lost(side) > 100
+def test_redis_loses_unsynced_writes(tmp_path: Path) -> None:
+    """With appendfsync no, it loses every write since the cluster started."""
+    side = run_power_loss("redis", tmp_path, "leader.redis.synced=no")
+    assert lost_writes(side) > 100
     assert "appendfsync no, https://redis.io/docs/" in side.conditions
 
 
@@ -76,29 +76,29 @@ def test_redis_loses_what_it_had_not_synced(tmp_path: Path) -> None:
         ("leaderless=cassandra synced=batch", 10, False),
     ],
 )
-def test_only_what_is_synced_before_it_is_acknowledged_survives_every_cut(
+def test_writes_survive_power_loss_only_if_synced_before_acknowledgement(
     chosen: str, cuts: int, loses: bool, tmp_path: Path
 ) -> None:
     system, *settings = chosen.split()
     side, name = system.split("=")
     place_of(name)
-    overrides = [f"cluster.{system}", *(f"{side}.{name}.{each}" for each in settings)]
+    overrides = [f"cluster.{system}", *(f"{side}.{name}.{setting}" for setting in settings)]
     module = ("-m", "tests.support.harness.power_cuts", str(tmp_path), str(cuts))
     command = (*APART, sys.executable, *module, *overrides)
-    done = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True)
-    found = json.loads(done.stdout.splitlines()[-1])
-    assert found["acknowledged"] > 0
-    assert (found["lost"] > 0) is loses, found
+    process = subprocess.run(command, cwd=ROOT, stdout=subprocess.PIPE, check=True)
+    counts = json.loads(process.stdout.splitlines()[-1])
+    assert counts["acknowledged"] > 0
+    assert (counts["lost"] > 0) is loses, counts
 
 
 @pytest.mark.parametrize("number", [signal.SIGINT, signal.SIGKILL])
 @pytest.mark.parametrize("moment_s", MOMENTS_S)
-def test_nothing_stays_mounted_or_running(
+def test_interrupted_run_leaves_no_mounts_or_processes(
     number: signal.Signals, moment_s: float, tmp_path: Path
 ) -> None:
     place_of("etcd")
     chosen = ("power-cut", "--side", "leader", "--leader", "etcd", "--out", str(tmp_path))
-    changes = [f"--set={each}" for each in SHORT]
+    changes = [f"--set={override}" for override in SHORT]
     run = subprocess.Popen(
         (sys.executable, "-m", "replication", "run", *chosen, *changes),
         stdout=subprocess.DEVNULL,
@@ -109,35 +109,37 @@ def test_nothing_stays_mounted_or_running(
     run.send_signal(number)
     run.wait()
     until_s = time.monotonic() + 40
-    while found := left_of(tmp_path):
-        assert time.monotonic() < until_s, found
+    while remaining := leftovers(tmp_path):
+        assert time.monotonic() < until_s, remaining
         time.sleep(0.1)
 
 
-def test_a_broken_start_leaves_nothing(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_failed_start_leaves_no_mounts_or_processes(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     program = tmp_path / "bin" / "etcd"
     program.parent.mkdir()
     program.write_text('#!/bin/sh\n[ "$1" = --version ] && echo etcd 3.5.0 || exit 1\n')
     program.chmod(0o755)
-    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))  # without what was fetched
+    monkeypatch.setenv("XDG_CACHE_HOME", str(tmp_path))  # hides the downloaded etcd
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
     chosen = api.load_scenario("power-cut", ["cluster.leader=etcd", *SHORT])
     side = api.run(chosen, (Family.LEADER,), runs=tmp_path / "runs").sides["leader"]
     assert "ended by itself" in side.problems[0]
-    assert left_of(tmp_path) == []
+    assert leftovers(tmp_path) == []
 
 
-def left_of(folder: Path) -> list[str]:
-    """Return the processes that have to do with a folder, and all mounts in it."""
-    found = []
-    for each in Path("/proc").glob("[0-9]*"):
-        if each.name == str(os.getpid()):
+def leftovers(folder: Path) -> list[str]:
+    """Return the processes whose command line or mounts refer to a folder."""
+    matches = []
+    for process in Path("/proc").glob("[0-9]*"):
+        if process.name == str(os.getpid()):
             continue
         try:
-            command = (each / "cmdline").read_bytes().replace(b"\0", b" ").decode()
-            mounts = (each / "mountinfo").read_text()
+            command = (process / "cmdline").read_bytes().replace(b"\0", b" ").decode()
+            mounts = (process / "mountinfo").read_text()
         except OSError:  # it has ended
             continue
         if str(folder) in command or str(folder) in mounts:
-            found.append(f"{each.name} {command}")
-    return found
+            matches.append(f"{process.name} {command}")
+    return matches

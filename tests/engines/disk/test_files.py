@@ -1,4 +1,4 @@
-"""What the disk of a real database loses in a power cut, beside what ext4 loses."""
+"""A simulated disk loses the same data on power loss as ext4."""
 
 import json
 import subprocess
@@ -17,24 +17,28 @@ pytestmark = [
 ]
 
 
-def told(module: str, *arguments: object) -> list[str]:
+def run_in_namespace(module: str, *arguments: object) -> list[str]:
     command = (*APART, sys.executable, "-m", f"tests.support.{module}", *map(str, arguments))
-    done = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True)
-    assert not done.returncode, done.stderr.decode()
-    return done.stdout.decode().splitlines()
+    process = subprocess.run(command, cwd=ROOT, stdin=subprocess.DEVNULL, capture_output=True)
+    assert not process.returncode, process.stderr.decode()
+    return process.stdout.decode().splitlines()
 
 
-def test_a_cut_leaves_what_was_synced(tmp_path: Path) -> None:
-    """And what else may become of a disk: full, slow, or stuck."""
-    found = [json.loads(line) for line in told("harness.disks", tmp_path)]
-    assert len(found) == 36
-    assert [claim for claim, is_so, should_be in found if is_so != should_be] == []
+def test_power_loss_keeps_only_synced_data(tmp_path: Path) -> None:
+    """Also covers full, slow and stalled disks."""
+    results = [json.loads(line) for line in run_in_namespace("harness.disks", tmp_path)]
+    assert len(results) == 36
+    assert [claim for claim, actual, expected in results if actual != expected] == []
 
 
-def test_any_sequence_leaves_what_ext4_leaves(tmp_path: Path) -> None:
-    assert told("oracles.disk_model", tmp_path, 1, 100) == ["[]"], "seeds after which it differs"
+def test_random_operations_match_the_ext4_model(tmp_path: Path) -> None:
+    assert run_in_namespace("oracles.disk_model", tmp_path, 1, 100) == ["[]"], (
+        "seeds that differ from the model"
+    )
 
 
 @pytest.mark.long
-def test_many_sequences_leave_what_ext4_leaves(tmp_path: Path) -> None:
-    assert told("oracles.disk_model", tmp_path, 101, 300) == ["[]"], "seeds after which it differs"
+def test_many_random_operations_match_the_ext4_model(tmp_path: Path) -> None:
+    assert run_in_namespace("oracles.disk_model", tmp_path, 101, 300) == ["[]"], (
+        "seeds that differ from the model"
+    )

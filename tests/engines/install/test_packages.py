@@ -1,4 +1,4 @@
-"""Where the programs of a database are, and how they are fetched."""
+"""Finding and downloading the programs of a database."""
 
 import shutil
 from dataclasses import replace
@@ -20,14 +20,14 @@ PACKAGE = Package(
     memory_mb=1,
     start_s=1,
 )
-FETCHES = """#!/bin/sh
+FAKE_APT_GET = """#!/bin/sh
 if [ "$1" = install ]; then
   printf 'Inst served-server (2.9.1 stable)\\nInst libold [1] (2 stable)\\nConf served-server\\n'
 else
   echo "$2" > "$2.deb"
 fi
 """
-UNPACKS = """#!/bin/sh
+FAKE_DPKG_DEB = """#!/bin/sh
 mkdir -p usr/bin usr/lib/served
 printf '#!/bin/sh\\necho served 2.9.1' > usr/lib/served/served
 chmod +x usr/lib/served/served
@@ -37,32 +37,32 @@ ln -s /usr/lib/served/served usr/bin/served
 
 @pytest.fixture
 def machine(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> Path:
-    """Return the folder of programs of a machine whose apt has one package, and no network."""
+    """Return a PATH folder with a fake, offline apt that offers one package."""
     tools = tmp_path / "tools"
     tools.mkdir()
     monkeypatch.setenv("PATH", f"{tools}:/bin:/usr/bin")
     monkeypatch.setattr(packages, "CACHE", tmp_path / "cache")
-    program(tools / "apt-get", FETCHES)
-    program(tools / "dpkg-deb", UNPACKS)
+    write_script(tools / "apt-get", FAKE_APT_GET)
+    write_script(tools / "dpkg-deb", FAKE_DPKG_DEB)
     return tools
 
 
-def program(path: Path, text: str) -> None:
+def write_script(path: Path, text: str) -> None:
     path.write_text(text)
     path.chmod(0o755)
 
 
-def test_a_package_is_fetched_unpacked_and_tried(machine: Path) -> None:
+def test_package_is_downloaded_unpacked_and_checked(machine: Path) -> None:
     assert packages.find("served", PACKAGE).missing == ("served",)
-    lacking = packages.debian_packages("served", PACKAGE)
-    assert lacking == ["served-server"]
-    done = list(packages.fetch("served", PACKAGE, lacking))
-    assert done == ["fetching served-server", "looking whether it works"]
+    missing = packages.debian_packages("served", PACKAGE)
+    assert missing == ["served-server"]
+    steps = list(packages.fetch("served", PACKAGE, missing))
+    assert steps == ["downloading served-server", "checking the installation"]
     assert packages.debian_packages("served", PACKAGE) == []
-    place = packages.find("served", PACKAGE)
-    assert place.missing == ()
-    assert place.root == packages.CACHE / "served"
-    assert packages.version(PACKAGE, place) == "2.9.1"
+    installation = packages.find("served", PACKAGE)
+    assert installation.missing == ()
+    assert installation.root == packages.CACHE / "served"
+    assert packages.version(PACKAGE, installation) == "2.9.1"
 
 
 JARS = Package(
@@ -73,7 +73,7 @@ JARS = Package(
     memory_mb=1,
     start_s=1,
 )
-BRINGS_JAVA = """#!/bin/sh
+FAKE_DPKG_DEB_WITH_JAVA = """#!/bin/sh
 mkdir -p usr/bin
 cat > usr/bin/java <<'END'
 #!/bin/sh
@@ -89,15 +89,15 @@ chmod +x usr/bin/java usr/bin/mvn
 """
 
 
-def test_maven_and_java_are_fetched_where_they_are_missing_or_too_new(
+def test_maven_and_java_are_downloaded_if_missing_or_too_new(
     machine: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     for tool in ("sh", "mkdir", "chmod", "cat"):
         (machine / tool).symlink_to(str(shutil.which(tool)))
     monkeypatch.setenv("PATH", str(machine))
     monkeypatch.setattr(packages, "MAVEN", replace(packages.MAVEN, folders=()))
-    program(machine / "dpkg-deb", BRINGS_JAVA)
-    program(machine / "java", "#!/bin/sh\necho 'openjdk version \"25.0.3\"' >&2")
+    write_script(machine / "dpkg-deb", FAKE_DPKG_DEB_WITH_JAVA)
+    write_script(machine / "java", "#!/bin/sh\necho 'openjdk version \"25.0.3\"' >&2")
     assert packages.find("served", JARS).missing == ("Java 17 to 23", *JARS.maven)
     wanted = packages.to_fetch("served", JARS)
     assert list(wanted) == ["maven", "served"]
@@ -105,9 +105,9 @@ def test_maven_and_java_are_fetched_where_they_are_missing_or_too_new(
         debian = packages.debian_packages(name, package)
         assert len(list(packages.fetch(name, package, debian))) == packages.steps(package, debian)
     shutil.rmtree(packages.CACHE / "maven")
-    assert packages.to_fetch("served", JARS) == {}, "nobody needs Maven any more"
-    place = packages.find("served", JARS)
-    [fetched_by] = (place.root / "jars").iterdir()
+    assert packages.to_fetch("served", JARS) == {}, "Maven is not needed once the jars exist"
+    installation = packages.find("served", JARS)
+    [fetched_by] = (installation.root / "jars").iterdir()
     assert "trustStore=" in fetched_by.read_text()
 
 
@@ -121,31 +121,31 @@ def test_versions_are_compared_as_numbers() -> None:
     ("name", "text", "why"),
     [
         ("apt-get", "#!/bin/sh\necho 'no such package' >&2; exit 100", "no such package"),
-        ("dpkg-deb", "#!/bin/sh\n", "served lacks served all the same"),
+        ("dpkg-deb", "#!/bin/sh\n", "served was downloaded, but served is still missing"),
     ],
 )
-def test_what_went_wrong_is_said_and_nothing_is_left(
+def test_failed_download_reports_the_reason_and_leaves_no_files(
     machine: Path, name: str, text: str, why: str
 ) -> None:
-    program(machine / name, text)
+    write_script(machine / name, text)
     with pytest.raises(packages.NotFetched, match=why):
         list(packages.fetch("served", PACKAGE, ["served-server"]))
     assert list(packages.CACHE.iterdir()) == []
 
 
 def test_every_system_is_listed() -> None:
-    told = CliRunner().invoke(main, ["systems"]).output
+    output = CliRunner().invoke(main, ["systems"]).output
     for name in ("raft", "dynamo", "etcd"):
-        assert f" {name} " in told
+        assert f" {name} " in output
 
 
-def test_what_comes_with_us_is_not_fetched() -> None:
-    done = CliRunner().invoke(main, ["systems", "--get", "raft"])
-    assert done.exit_code == 2
-    assert "raft comes with replication" in done.output
+def test_built_in_backend_is_not_downloaded() -> None:
+    result = CliRunner().invoke(main, ["systems", "--get", "raft"])
+    assert result.exit_code == 2
+    assert "raft comes with replication" in result.output
 
 
-TAKES_CONDA = """#!/bin/sh
+FAKE_MICROMAMBA = """#!/bin/sh
 [ "$1 $3 $5 $6 $7" = "create --prefix --channel conda-forge --override-channels" ] || exit 3
 mkdir -p "$4/bin"
 printf '#!/bin/sh\\necho served 3.0.0' > "$4/bin/$8"
@@ -153,23 +153,25 @@ chmod +x "$4/bin/$8"
 """
 
 
-def test_the_newest_release_replaces_the_other_one(machine: Path) -> None:
+def test_newest_release_replaces_the_cached_one(machine: Path) -> None:
     list(packages.fetch("served", PACKAGE, ["served-server"]))
     newer = replace(PACKAGE, conda=("served",))
-    program(machine / "micromamba", TAKES_CONDA)
-    done = list(packages.fetch_newest("served", newer))
-    assert done == ["fetching served", "looking whether it works"]
+    write_script(machine / "micromamba", FAKE_MICROMAMBA)
+    steps = list(packages.fetch_newest("served", newer))
+    assert steps == ["downloading served", "checking the installation"]
     assert packages.version(newer, packages.find("served", newer)) == "3.0.0"
-    # What can't be had leaves the one that is there.
-    program(machine / "micromamba", "#!/bin/sh\necho no such package >&2; exit 1")
+    # A failed download keeps the existing installation.
+    write_script(machine / "micromamba", "#!/bin/sh\necho no such package >&2; exit 1")
     with pytest.raises(packages.NotFetched, match="no such package"):
         list(packages.fetch_newest("served", newer))
     assert packages.version(newer, packages.find("served", newer)) == "3.0.0"
-    assert [each.name for each in packages.CACHE.iterdir()] == ["served"]
+    assert [folder.name for folder in packages.CACHE.iterdir()] == ["served"]
 
 
-def test_the_newest_release_needs_somebody_who_fetches_it(machine: Path) -> None:
-    with pytest.raises(packages.NotFetched, match="micromamba, mamba or conda, and none is here"):
+def test_newest_release_needs_a_conda_client_and_package(machine: Path) -> None:
+    with pytest.raises(
+        packages.NotFetched, match="micromamba, mamba or conda, but none is installed"
+    ):
         list(packages.fetch_newest("served", replace(PACKAGE, conda=("served",))))
-    with pytest.raises(ConfigError, match="conda-forge has no newer one"):
+    with pytest.raises(ConfigError, match="conda-forge has no newer release"):
         list(packages.fetch_newest("served", PACKAGE))

@@ -1,4 +1,4 @@
-"""raftos behind the same API: it serves, and it has a leader in each half of an even cluster."""
+"""raftos through the common API, including its split brain in an even-sized cluster."""
 
 import asyncio
 import logging
@@ -33,13 +33,13 @@ from tests.support.harness.raft_cluster import MemoryDisk, compare_and_set, get,
 pytest.importorskip("raftos", reason="uv sync --extra raftos")
 
 MS = 1_000_000
-# As published: a heartbeat, and an election after 5 to 15 of them; only all of it 20 times faster.
+# The published ratios (election timeout of 5 to 15 heartbeats), but 20 times faster.
 FAST = RaftosSettings(heartbeat_interval_ns=15 * MS)
 Result = Response | OperationError
 
 
 class Cluster:
-    """Nodes in one process and on one loop; ``cut`` are pairs that do not hear each other."""
+    """Nodes in one process and event loop; ``cut`` holds the pairs that are partitioned."""
 
     def __init__(self, folder: Path, size: int) -> None:
         self.members = tuple(f"n{number}" for number in range(1, size + 1))
@@ -88,7 +88,7 @@ class Cluster:
         return await future
 
     async def leaders(self, count: int) -> list[NodeId]:
-        """Wait until so many nodes lead."""
+        """Wait until at least ``count`` nodes are leaders; return them."""
         async with asyncio.timeout(60):
             while True:
                 leading = [
@@ -105,43 +105,43 @@ class Cluster:
             core._state.stop()
 
 
-def test_it_elects_writes_reads_and_redirects(tmp_path: Path) -> None:
-    async def story() -> None:
+def test_raftos_elects_writes_reads_and_redirects(tmp_path: Path) -> None:
+    async def scenario() -> None:
         cluster = Cluster(tmp_path, 3)
         (leader,) = await cluster.leaders(1)
         for sequence in range(1, 8):
             answer = await cluster.ask(leader, put("k", b"%d" % sequence, "c", sequence))
             assert isinstance(answer, storage_pb2.PutResponse), answer
         assert answer.served.log_index == 7
-        found = await cluster.ask(leader, storage_pb2.GetRequest(key="k"))
-        assert isinstance(found, storage_pb2.GetResponse)
-        assert found.versions[0].value == b"7"
-        assert found.versions[0].write_id.sequence == 7
+        response = await cluster.ask(leader, storage_pb2.GetRequest(key="k"))
+        assert isinstance(response, storage_pb2.GetResponse)
+        assert response.versions[0].value == b"7"
+        assert response.versions[0].write_id.sequence == 7
         other = next(name for name in cluster.members if name != leader)
-        refused = await cluster.ask(other, put("k", b"8", "d"))
-        assert isinstance(refused, NotLeader)
-        assert refused.leader == leader
+        error = await cluster.ask(other, put("k", b"8", "d"))
+        assert isinstance(error, NotLeader)
+        assert error.leader == leader
         assert isinstance(await cluster.ask(other, get("k", local=True)), storage_pb2.GetResponse)
-        refused = await cluster.ask(leader, compare_and_set("k", None, b"9"))
-        assert isinstance(refused, InvalidRequest)
-        (held,) = cluster.cores[leader].contents()
-        assert held.versions[0].write_id.sequence == 7
+        error = await cluster.ask(leader, compare_and_set("k", None, b"9"))
+        assert isinstance(error, InvalidRequest)
+        (contents,) = cluster.cores[leader].contents()
+        assert contents.versions[0].write_id.sequence == 7
         roles = [event.role_changed.role for name, event in cluster.events if name == leader]
         assert event_pb2.ROLE_CANDIDATE in roles
         cluster.stop()
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_both_halves_of_four_nodes_have_a_leader_that_acknowledges(tmp_path: Path) -> None:
-    """Of the three others a majority is two with itself: half of the cluster."""
+def test_both_halves_of_four_nodes_elect_a_leader_that_acknowledges(tmp_path: Path) -> None:
+    """raftos counts a majority of the three other nodes, two, but includes itself in the two."""
 
-    async def story() -> None:
+    async def scenario() -> None:
         cluster = Cluster(tmp_path, 4)
-        # Two may lead from the start, each with the vote of one other.
+        # There may be two leaders from the start, each with one other node's vote.
         first, *more = await cluster.leaders(1)
-        beside = next(name for name in cluster.members if name not in (first, *more))
-        half = {first, beside}
+        partner = next(name for name in cluster.members if name not in (first, *more))
+        half = {first, partner}
         rest = [name for name in cluster.members if name not in half]
         cluster.cut = {frozenset((one, other)) for one in half for other in rest}
         leaders = await cluster.leaders(2)
@@ -152,24 +152,24 @@ def test_both_halves_of_four_nodes_have_a_leader_that_acknowledges(tmp_path: Pat
         assert all(isinstance(answer, storage_pb2.PutResponse) for answer in answers), answers
         cluster.stop()
 
-    asyncio.run(story())
+    asyncio.run(scenario())
 
 
-def test_it_is_not_simulated_and_says_so() -> None:
+def test_raftos_cannot_be_simulated() -> None:
     plan = load_scenario("raftos-specimen:raftos").plan
     with pytest.raises(ConfigError, match="raftos runs code of its own"):
         simulate(plan, Family.LEADER)
 
 
-def test_without_the_package_the_scenario_says_how_to_get_it(
+def test_missing_package_is_reported_with_the_install_command(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(adapter, "find_spec", lambda name: None)
     with pytest.raises(ConfigError) as caught:
         load_scenario("raftos-specimen:raftos")
     assert caught.value.problems == (
-        "raftos-specimen.toml:raftos: leader.raftos.heartbeat_interval: raftos is not installed, "
-        "expected uv sync --extra raftos, or pip install --no-deps raftos==0.2.6 msgpack",
+        "raftos-specimen.toml:raftos: leader.raftos: the raftos package is not installed; run uv "
+        "sync --extra raftos, or pip install --no-deps raftos==0.2.6 msgpack",
     )
 
 

@@ -1,4 +1,4 @@
-"""A real database for one test: its nodes side by side on this machine, without a run around it."""
+"""Starts a real database on this machine for one test, without a scenario run."""
 
 import asyncio
 import os
@@ -21,29 +21,31 @@ STOP_S = 10.0
 
 
 def place_of(name: str) -> Any:
-    """Return where a database is installed; skip the test if it is not."""
+    """Return the installation of a database; skip the test if it is not installed."""
     engine = load_backend(name).engine
     assert engine is not None
-    place = find(name, engine.package)
-    if place.missing:
-        pytest.skip(f"{name} is not installed: {', '.join(place.missing)}")
-    return place
+    installation = find(name, engine.package)
+    if installation.missing:
+        pytest.skip(f"{name} is not installed: {', '.join(installation.missing)}")
+    return installation
 
 
 @asynccontextmanager
 async def served(
     name: str, folder: Path, nodes: int = 1, **settings: object
 ) -> AsyncIterator[Engine]:
-    """Start a database; yield its engine once it serves, and end it."""
-    backend, place = load_backend(name), place_of(name)
+    """Start a database, yield its engine once it is available, and then stop it."""
+    backend, installation = load_backend(name), place_of(name)
     assert backend.engine is not None
     hosts = {}
     for number in range(1, nodes + 1):
-        # Other processes test at the same time. Each has 8 addresses of its own.
+        # Other test processes run concurrently, so each gets its own 8 addresses.
         node, address = f"n{number}", str(LOOPBACK + os.getpid() % 2**20 * 8 + number)
         (folder / node).mkdir()
-        environment = {**place.environment, "TMPDIR": str(folder / node)}
-        hosts[node] = Host(node, address, address, folder / node, place.root, (), environment)
+        environment = {**installation.environment, "TMPDIR": str(folder / node)}
+        hosts[node] = Host(
+            node, address, address, folder / node, installation.root, (), environment
+        )
     engine = backend.engine(backend.settings_type(**settings), hosts)
     servers: list[asyncio.subprocess.Process] = []
     try:
@@ -79,11 +81,11 @@ async def served(
                 await server.wait()
 
 
-async def _until_it(host: Host, answers: Callable[[Host], Awaitable[None]]) -> None:
+async def _until_it(host: Host, attempt: Callable[[Host], Awaitable[None]]) -> None:
     while True:
         try:
-            return await answers(host)
-        except Exception:  # a driver's, as long as nobody listens
+            return await attempt(host)
+        except Exception:  # any driver error, until the node listens
             await asyncio.sleep(0.1)
 
 

@@ -1,7 +1,7 @@
-"""What is left of files after a power cut, and what else can become of a disk.
+"""Checks the files that survive a power loss, and the other faults of a simulated disk.
 
-``python -m tests.support.harness.disks FOLDER``, in a namespace where it may mount, prints for each
-claim what was found and what should be.
+``python -m tests.support.harness.disks FOLDER`` must run in a namespace that allows mounting. It
+prints each claim with its actual and expected result.
 """
 
 import ctypes
@@ -27,48 +27,48 @@ LOG = "node.log"
 
 
 class Disk:
-    """One that lies over a folder, in a process of its own."""
+    """A simulated disk mounted over a folder, served by a child process."""
 
     def __init__(self, folder: Path) -> None:
-        told, self._tell = os.pipe()
-        self._said, say = os.pipe()
+        commands, self._tell = os.pipe()
+        self._said, replies = os.pipe()
         self._server = os.fork()
         if not self._server:
             os.close(self._tell)
             try:
                 disk = server.Disk(folder, LOG)
-                os.write(say, b"{}")
-                disk.serve(told, say)
+                os.write(replies, b"{}")
+                disk.serve(commands, replies)
             except BaseException:
                 traceback.print_exc()
             finally:
                 os._exit(0)
-        os.close(told)
-        os.close(say)
+        os.close(commands)
+        os.close(replies)
         os.read(self._said, BLOCK)
 
     def tell(self, words: str) -> dict[str, int]:
         os.write(self._tell, words.encode())
-        found: dict[str, int] = json.loads(os.read(self._said, BLOCK))
-        return found
+        result: dict[str, int] = json.loads(os.read(self._said, BLOCK))
+        return result
 
     def cut(self, *, torn: bool = False) -> dict[str, int]:
-        found = self.tell(f"cut {int(torn)}")
+        result = self.tell(f"cut {int(torn)}")
         os.close(self._tell)
         os.close(self._said)
         os.waitpid(self._server, 0)
-        return found
+        return result
 
 
 def left(folder: Path) -> dict[str, bytes | None]:
-    """Return all that lies below a folder; a folder has no content."""
+    """Return the contents of all files below a folder, with None for subfolders."""
     return {
         str(path.relative_to(folder)): path.read_bytes() if path.is_file() else None
         for path in sorted(folder.rglob("*"))
     }
 
 
-# Single claims. Each case is done in the folder.
+# Power loss cases. Each runs with its own folder as the working directory.
 
 
 def write(name: str, data: bytes, at: int = 0, flags: int = 0, *, sync: bool = False) -> None:
@@ -94,26 +94,26 @@ def sync_folder(name: str = ".") -> None:
 
 
 def write_directly(flags: int = 0) -> None:
-    """Past the page cache, as InnoDB writes pages."""
+    """Write with O_DIRECT, bypassing the page cache, as InnoDB does."""
     with opened("f", os.O_DIRECT | flags) as file, mmap.mmap(-1, 2 * BLOCK) as aligned:
         aligned.write(b"d" * 2 * BLOCK)
         os.pwritev(file, [aligned], 0)
 
 
 def write_by_map(*, sync: bool) -> None:
-    """As Cassandra writes its log."""
-    with opened("f") as file, mmap.mmap(file, len(A)) as found:
-        found[5000:5003] = b"MMM"
+    """Write through mmap, as Cassandra writes its commit log."""
+    with opened("f") as file, mmap.mmap(file, len(A)) as result:
+        result[5000:5003] = b"MMM"
         if sync:
-            found.flush()
+            result.flush()
 
 
 def read_by_map() -> None:
-    """As bbolt does: what was written shows at once."""
-    with opened("f") as file, mmap.mmap(file, len(A), prot=mmap.PROT_READ) as found:
-        before = found[:1]
+    """Read through mmap, as bbolt does: writes are visible at once."""
+    with opened("f") as file, mmap.mmap(file, len(A), prot=mmap.PROT_READ) as result:
+        before = result[:1]
         os.pwrite(file, b"Z", 0)
-        os.pwrite(file, before + found[:1], 1)
+        os.pwrite(file, before + result[:1], 1)
         os.fdatasync(file)
 
 
@@ -149,7 +149,7 @@ Step = Callable[[], object]
 
 @dataclass(frozen=True)
 class Case:
-    """What is there at first, what is done then, and what is left of it after a cut."""
+    """Durable setup steps, the steps under test, and the files expected after a power loss."""
 
     claim: str
     first: tuple[Step, ...]
@@ -167,48 +167,65 @@ def sync_another() -> None:
 
 OLD = (write_a,)
 CASES = (
-    Case("a new file without a sync is gone", (), (write_a,), {}),
-    Case("a synced one stays", (), (lambda: write("f", A, sync=True),), {"f": A}),
-    Case("what was appended is gone", OLD, (lambda: write("f", b"b", len(A)),), {"f": A}),
-    Case("what was overwritten is back", OLD, (lambda: write("f", A[:5000], 3000),), {"f": A}),
+    Case("an unsynced new file is lost", (), (write_a,), {}),
+    Case("a synced new file survives", (), (lambda: write("f", A, sync=True),), {"f": A}),
+    Case("an unsynced append is lost", OLD, (lambda: write("f", b"b", len(A)),), {"f": A}),
+    Case("an unsynced overwrite is undone", OLD, (lambda: write("f", A[:5000], 3000),), {"f": A}),
     Case("O_DSYNC is a sync", (), (lambda: write("f", A, flags=os.O_DSYNC),), {"f": A}),
     Case("O_SYNC is a sync", (), (lambda: write("f", A, flags=os.O_SYNC),), {"f": A}),
-    Case("O_DIRECT is none", OLD, (write_directly,), {"f": A}),
-    Case("both are", (), (lambda: write_directly(os.O_DSYNC),), {"f": b"d" * 2 * BLOCK}),
-    Case("a map without msync is lost", OLD, (lambda: write_by_map(sync=False),), {"f": A}),
+    Case("O_DIRECT is not a sync", OLD, (write_directly,), {"f": A}),
     Case(
-        "a map with msync stays",
+        "O_DIRECT with O_DSYNC is a sync",
+        (),
+        (lambda: write_directly(os.O_DSYNC),),
+        {"f": b"d" * 2 * BLOCK},
+    ),
+    Case("an mmap write without msync is lost", OLD, (lambda: write_by_map(sync=False),), {"f": A}),
+    Case(
+        "an mmap write with msync survives",
         OLD,
         (lambda: write_by_map(sync=True),),
         {"f": A[:5000] + b"MMM" + A[5003:]},
     ),
-    Case("a map shows what is written", OLD, (read_by_map,), {"f": b"ZaZ" + A[3:]}),
-    Case("allocated room is gone", OLD, (allocate,), {"f": A}),
-    Case("an end that was cut off is back", OLD, (lambda: os.truncate("f", 10),), {"f": A}),
+    Case("an mmap read sees earlier writes", OLD, (read_by_map,), {"f": b"ZaZ" + A[3:]}),
+    Case("an unsynced allocation is lost", OLD, (allocate,), {"f": A}),
+    Case("an unsynced truncation is undone", OLD, (lambda: os.truncate("f", 10),), {"f": A}),
     Case(
-        "unless anything was synced later",
+        "a truncation survives if any file was synced later",
         OLD,
         (lambda: os.truncate("f", 10), sync_another),
         {"f": A[:10], "g": A},
     ),
     Case(
-        "room that was allocated then has zeros",
+        "an allocation survives as zeros if any file was synced later",
         OLD,
         (allocate, sync_another),
         {"f": A.ljust(20_000, b"\0"), "g": A},
     ),
-    Case("a name is back", OLD, (lambda: replace(sync=True),), {"f": A, "new": b"new"}),
-    Case("unless the folder was synced", OLD, (replace, sync_folder), {"f": b"new"}),
     Case(
-        "a file that was emptied and written anew is whole",
+        "an unsynced rename is undone", OLD, (lambda: replace(sync=True),), {"f": A, "new": b"new"}
+    ),
+    Case("a rename survives if the folder was synced", OLD, (replace, sync_folder), {"f": b"new"}),
+    Case(
+        "a truncated and rewritten file is complete",
         OLD,
         (lambda: Path("f").write_bytes(b"new"), sync_folder),
         {"f": b"new"},
     ),
-    Case("a deleted file is back", OLD, (lambda: os.unlink("f"),), {"f": A}),
-    Case("unless the folder was synced later", OLD, (lambda: os.unlink("f"), sync_folder), {}),
-    Case("a new folder is gone", (), (make_folder,), {}),
-    Case("a deleted folder is back", (make_folder,), (remove_folder,), {"d": None, "d/f": A}),
+    Case("an unsynced deletion is undone", OLD, (lambda: os.unlink("f"),), {"f": A}),
+    Case(
+        "a deletion survives if the folder was synced",
+        OLD,
+        (lambda: os.unlink("f"), sync_folder),
+        {},
+    ),
+    Case("an unsynced new folder is lost", (), (make_folder,), {}),
+    Case(
+        "an unsynced folder deletion is undone",
+        (make_folder,),
+        (remove_folder,),
+        {"d": None, "d/f": A},
+    ),
     Case("a link is gone, and the file stays", OLD, (lambda: os.link("f", "g"),), {"f": A}),
     Case(
         "a new file is empty if another one was synced",
@@ -216,17 +233,17 @@ CASES = (
         (write_a, sync_another),
         {"f": b"", "g": A},
     ),
-    Case("sync_file_range promises nothing", OLD, (write_range,), {"f": A}),
+    Case("sync_file_range guarantees nothing", OLD, (write_range,), {"f": A}),
     Case("the log survives", (), (lambda: write(LOG, A),), {LOG: A}),
 )
 
 
-def try_cases(folder: Path) -> None:
+def check_power_loss_cases(folder: Path) -> None:
     for number, case in enumerate(CASES):
-        place = folder / str(number)
-        place.mkdir()
-        disk = Disk(place)
-        os.chdir(place)  # again: what was there is below
+        case_folder = folder / str(number)
+        case_folder.mkdir()
+        disk = Disk(case_folder)
+        os.chdir(case_folder)  # after mounting, to enter the mounted file system
         for step in case.first:
             step()
         disk.tell("settle")
@@ -234,49 +251,53 @@ def try_cases(folder: Path) -> None:
             step()
         os.chdir(folder)
         disk.cut()
-        print(json.dumps([case.claim, repr(left(place)), repr(case.left)]))
+        print(json.dumps([case.claim, repr(left(case_folder)), repr(case.left)]))
 
 
-# What else can become of a disk. Each yields a claim, what was found, and what should be.
+# Other disk faults. Each check yields (claim, actual, expected).
 
-Found = Iterator[tuple[str, object, object]]
+Claims = Iterator[tuple[str, object, object]]
 
 
-def fill(disk: Disk) -> Found:
+def check_full_disk(disk: Disk) -> Claims:
     write(LOG, b"1")
     disk.tell("set 0 0 1")
     try:
         write("f", b"1")
     except OSError as error:
-        yield "a full disk takes nothing", error.errno, errno.ENOSPC
+        yield "a full disk rejects writes", error.errno, errno.ENOSPC
     write(LOG, b"22")
-    yield "and says how often", disk.tell("set 0 0 0")["refused"], 1
+    yield "rejected writes are counted", disk.tell("set 0 0 0")["refused"], 1
     write("f", b"1")
 
 
-def slow_down(disk: Disk) -> Found:
+def check_slow_disk(disk: Disk) -> Claims:
     disk.tell("set 60000000 0 0")
     begun_s = time.monotonic()
     write("f", b"1", sync=True)
     yield "a slow sync takes longer", time.monotonic() - begun_s >= 0.06, True
-    yield "and is counted", disk.tell("set 0 0 0")["slowed"], 1
+    yield "slow syncs are counted", disk.tell("set 0 0 0")["slowed"], 1
 
 
-def stall(disk: Disk) -> Found:
+def check_stalled_disk(disk: Disk) -> Claims:
     disk.tell("set 0 1 0")
-    killed, waits = sync_elsewhere("f"), sync_elsewhere("g")
+    killed, waits = sync_in_child("f"), sync_in_child("g")
     while disk.tell("set 0 1 0")["stalled"] < 2:
         pass
     write("h", b"1")
     os.kill(killed, signal.SIGKILL)
-    yield "who waits for a sync can be killed", os.waitpid(killed, 0)[1], int(signal.SIGKILL)
+    yield (
+        "a process that waits for a sync can be killed",
+        os.waitpid(killed, 0)[1],
+        int(signal.SIGKILL),
+    )
     yield "the other one still waits", os.waitpid(waits, os.WNOHANG), (0, 0)
     disk.tell("set 0 0 0")
-    yield "until syncs end again", os.waitpid(waits, 0)[1], 0
+    yield "it finishes when the stall ends", os.waitpid(waits, 0)[1], 0
 
 
-def sync_elsewhere(name: str) -> int:
-    """Let another process write and sync a file."""
+def sync_in_child(name: str) -> int:
+    """Write and sync a file in a child process; return its pid."""
     child = os.fork()
     if not child:
         write(name, b"1", sync=True)
@@ -284,51 +305,51 @@ def sync_elsewhere(name: str) -> int:
     return child
 
 
-def try_faults(folder: Path) -> None:
-    for fault in (fill, slow_down, stall):
-        place = folder / fault.__name__
-        place.mkdir()
-        disk = Disk(place)
-        os.chdir(place)
-        for claim, found, expected in fault(disk):
-            print(json.dumps([claim, repr(found), repr(expected)]))
+def check_faults(folder: Path) -> None:
+    for fault in (check_full_disk, check_slow_disk, check_stalled_disk):
+        case_folder = folder / fault.__name__
+        case_folder.mkdir()
+        disk = Disk(case_folder)
+        os.chdir(case_folder)
+        for claim, result, expected in fault(disk):
+            print(json.dumps([claim, repr(result), repr(expected)]))
         os.chdir(folder)
         disk.cut()
 
 
-def try_writing_back(folder: Path) -> None:
-    """Names are written after some seconds, data later: here at once."""
+def check_writeback(folder: Path) -> None:
+    """Writeback makes names durable after a few seconds and data later; here without delay."""
     for age_s, expected in ((30.0, b""), (-1.0, A)):
-        place = folder / f"after {age_s}"
-        place.mkdir()
+        case_folder = folder / f"after {age_s}"
+        case_folder.mkdir()
         often = patch.object(server, "WRITE_BACK_S", 0.0)
         with often, patch.object(files, "WRITTEN_BACK_S", age_s):
-            disk = Disk(place)
-        (place / "f").write_bytes(A)
+            disk = Disk(case_folder)
+        (case_folder / "f").write_bytes(A)
         disk.cut()
-        claim = f"what is older than {age_s} s is written by itself"
-        print(json.dumps([claim, repr(left(place)), repr({"f": expected})]))
+        claim = f"data older than {age_s} s is written back without a sync"
+        print(json.dumps([claim, repr(left(case_folder)), repr({"f": expected})]))
 
 
-def try_tearing(folder: Path) -> None:
-    """Of each block the old or the new half is there, and a part of what was appended."""
+def check_torn_writes(folder: Path) -> None:
+    """Each block has its old or its new contents, and part of the appended data survives."""
     old, new, seen = b"a" * 8 * BLOCK, b"b" * 10 * BLOCK, set()
     for number in range(20):
-        place = folder / f"torn {number}"
-        place.mkdir()
-        (place / "f").write_bytes(old)
-        disk = Disk(place)
-        with (place / "f").open("r+b") as file:
+        case_folder = folder / f"torn {number}"
+        case_folder.mkdir()
+        (case_folder / "f").write_bytes(old)
+        disk = Disk(case_folder)
+        with (case_folder / "f").open("r+b") as file:
             file.write(new)
         disk.cut(torn=True)
-        found = (place / "f").read_bytes()
-        assert len(old) <= len(found) <= len(new)
-        seen |= {found[at : at + BLOCK] for at in range(0, len(old), BLOCK)}
-        assert set(found[len(old) :]) <= {ord("b")}
-    claim = "a torn write is there in parts"
+        result = (case_folder / "f").read_bytes()
+        assert len(old) <= len(result) <= len(new)
+        seen |= {result[at : at + BLOCK] for at in range(0, len(old), BLOCK)}
+        assert set(result[len(old) :]) <= {ord("b")}
+    claim = "a torn write survives in part"
     print(json.dumps([claim, repr(sorted(seen)), repr([old[:BLOCK], new[:BLOCK]])]))
 
 
 if __name__ == "__main__":
-    for part in (try_cases, try_faults, try_writing_back, try_tearing):
+    for part in (check_power_loss_cases, check_faults, check_writeback, check_torn_writes):
         part(Path(sys.argv[1]))

@@ -1,8 +1,7 @@
-"""Stand-ins for docker, kubectl, systemctl and nft, which tests put on the PATH.
+"""Fake docker, kubectl, ssh, sudo, systemctl and nft commands, which tests put on the PATH.
 
-Each is this file under another name. It knows the arguments that the documentation of that program
-has for what we ask of it, refuses all others, and writes a line for what it would do into the file
-that STRANGERS names.
+Each is a copy of this file under the command's name. It accepts only the documented arguments that
+we use, and logs the action that it would perform to the file named by FAKE_COMMANDS_LOG.
 
 https://docs.docker.com/reference/cli/docker/compose/
 https://docs.docker.com/reference/cli/docker/network/connect/
@@ -24,13 +23,13 @@ RULE = re.compile(
 )
 
 
-def note(*words: object) -> None:
-    with Path(os.environ["STRANGERS"]).open("a") as file:
-        print(*words, file=file)
+def log_call(*fields: object) -> None:
+    with Path(os.environ["FAKE_COMMANDS_LOG"]).open("a") as file:
+        print(*fields, file=file)
 
 
 def install(folder: Path) -> None:
-    """Put all of them into a folder."""
+    """Write all fake commands into a folder."""
     for name in PROGRAMS:
         program = folder / name
         program.write_text(f"#!{sys.executable}\n{Path(__file__).read_text()}")
@@ -52,22 +51,22 @@ def docker(arguments: list[str]) -> None:
         dest="verb", required=True
     )
     for verb in ("connect", "disconnect"):
-        each = network.add_parser(verb, allow_abbrev=False)
+        subparser = network.add_parser(verb, allow_abbrev=False)
         if verb == "connect":
-            each.add_argument("--alias", action="append", default=[])
-            each.add_argument("--ip", default="")
-        each.add_argument("network")
-        each.add_argument("container")
-    found = parser.parse_args(arguments)
-    if found.kind == "network":
-        more = [*found.alias, found.ip] if found.verb == "connect" else []
-        note(found.verb, found.network, found.container, *filter(None, more))
-    elif found.verb == "ps":
-        assert found.quiet, "else there is a table"
-        print(f"id-of-{found.service}")
+            subparser.add_argument("--alias", action="append", default=[])
+            subparser.add_argument("--ip", default="")
+        subparser.add_argument("network")
+        subparser.add_argument("container")
+    options = parser.parse_args(arguments)
+    if options.kind == "network":
+        more = [*options.alias, options.ip] if options.verb == "connect" else []
+        log_call(options.verb, options.network, options.container, *filter(None, more))
+    elif options.verb == "ps":
+        assert options.quiet, "without --quiet, ps prints a table"
+        print(f"id-of-{options.service}")
     else:
-        assert found.file is None or found.file.is_file()
-        note(found.verb, found.service)
+        assert options.file is None or options.file.is_file()
+        log_call(options.verb, options.service)
 
 
 def kubectl(arguments: list[str]) -> None:
@@ -82,15 +81,15 @@ def kubectl(arguments: list[str]) -> None:
     wait.add_argument("name")
     wait.add_argument("--for", dest="condition", choices=["condition=Ready"])
     wait.add_argument("--timeout")
-    found = parser.parse_args(arguments)
-    now = ["now"] if found.verb == "delete" and found.now else []
-    note(found.verb, found.namespace, found.name, *now)
+    options = parser.parse_args(arguments)
+    now = ["now"] if options.verb == "delete" and options.now else []
+    log_call(options.verb, options.namespace, options.name, *now)
 
 
 def ssh(arguments: list[str]) -> None:
-    """Give all arguments to the shell of that host, with blanks between them."""
+    """Join the arguments with spaces and run them in a local shell, as a remote host would."""
     host, *command = arguments
-    note("on", host)
+    log_call("on", host)
     os.execlp("sh", "sh", "-c", " ".join(command))
 
 
@@ -104,20 +103,20 @@ def systemctl(arguments: list[str]) -> None:
     for verb in ("kill", "start", "stop"):
         verbs.add_parser(verb, allow_abbrev=False).add_argument("units", nargs="+")
     verbs.choices["kill"].add_argument("-s", "--signal")
-    found = parser.parse_args(arguments)
-    note(found.verb, *([found.signal] if found.verb == "kill" else []), *found.units)
+    options = parser.parse_args(arguments)
+    log_call(options.verb, *([options.signal] if options.verb == "kill" else []), *options.units)
 
 
 def nft(arguments: list[str]) -> None:
     command = " ".join(arguments)
     if command == "delete table inet replication":
-        note("let all pass")
+        log_call("let all pass")
         return
     rules = RULE.findall(command)
     chains = " ".join(match[0] for match in RULE.finditer(command))
     assert command == f"table inet replication {{ {chains} }}", command
     assert [hook for hook, _ in rules] == ["input", "output"]
-    note("drop", *(addresses for _, addresses in rules))
+    log_call("drop", *(addresses for _, addresses in rules))
 
 
 if __name__ == "__main__":

@@ -1,8 +1,8 @@
-"""Cuts the power of all nodes of a real database again and again, while it is written to.
+"""Repeatedly cuts the power of all nodes of a real database while clients write.
 
-``python -m tests.support.harness.power_cuts FOLDER CUTS OVERRIDE...``, in a room of its own
-(``APART``), prints after each cut how many writes were acknowledged so far, and how many of these
-are gone. Overrides choose the database: ``cluster.leader=etcd``.
+``python -m tests.support.harness.power_cuts FOLDER CUTS OVERRIDE...`` must run in its own
+namespaces. After each power loss it prints how many writes were acknowledged so far, and how many
+of these are lost. The overrides choose the database, such as ``cluster.leader=etcd``.
 """
 
 import asyncio
@@ -24,41 +24,41 @@ WRITES, PAUSE_S = 100, 0.01  # before each cut
 ANSWER_S = 20.0
 POLL_S = 0.1
 ANY = storage_pb2.CONSISTENCY_UNSPECIFIED
-LEADS = event_pb2.ROLE_LEADER, event_pb2.ROLE_REPLICA
+WRITABLE_ROLES = event_pb2.ROLE_LEADER, event_pb2.ROLE_REPLICA
 
 
-async def who_writes(system: Databases, nodes: Sequence[str]) -> Host:
-    """Return a node that takes writes, once all serve."""
+async def writable_host(system: Databases, nodes: Sequence[str]) -> Host:
+    """Wait until all nodes are available; return one that accepts writes."""
     while True:
-        found = await system.statuses(nodes)
-        leading = [node for node, status in found.items() if status.role in LEADS]
+        statuses = await system.statuses(nodes)
+        leading = [node for node, status in statuses.items() if status.role in WRITABLE_ROLES]
         if leading and not await system.missing(nodes):
             return system.engine.hosts[leading[0]]
         await asyncio.sleep(POLL_S)
 
 
 async def write(engine: Engine, host: Host, key: str, acknowledged: set[str]) -> None:
-    with contextlib.suppress(Exception):  # a driver's: it is in the dark
+    with contextlib.suppress(Exception):  # any driver error during the power loss
         async with asyncio.timeout(ANSWER_S):
             await engine.write(host, key, f"value of {key}", ANY)
             acknowledged.add(key)
 
 
-async def gone(system: Databases, nodes: Sequence[str], keys: set[str]) -> set[str]:
-    """Return the keys that nobody holds any more."""
-    found: set[str] = set()
-    host = await who_writes(system, nodes)
+async def lost_keys(system: Databases, nodes: Sequence[str], keys: set[str]) -> set[str]:
+    """Return the keys that can no longer be read."""
+    lost: set[str] = set()
+    host = await writable_host(system, nodes)
     while keys:
         key = min(keys)
         try:
             async with asyncio.timeout(ANSWER_S):
                 if await system.engine.read(host, key, ANY) is None:
-                    found.add(key)
+                    lost.add(key)
         except NotLeader:  # a failover may follow a start
-            host = await who_writes(system, nodes)
+            host = await writable_host(system, nodes)
         else:
             keys = keys - {key}
-    return found
+    return lost
 
 
 async def run(folder: Path, cuts: int, overrides: list[str]) -> None:
@@ -70,7 +70,7 @@ async def run(folder: Path, cuts: int, overrides: list[str]) -> None:
     try:
         await system.start()
         for cut in range(1, cuts + 1):
-            host = await who_writes(system, plan.nodes)
+            host = await writable_host(system, plan.nodes)
             writes = []
             for number in range(WRITES):
                 key = f"replication/{cut}-{number}"
@@ -79,10 +79,10 @@ async def run(folder: Path, cuts: int, overrides: list[str]) -> None:
             await asyncio.gather(*(system.cut_power(node, torn=False) for node in plan.nodes))
             known = set(acknowledged)
             await asyncio.gather(*(system.start_node(node) for node in plan.nodes))
-            lost |= await gone(system, plan.nodes, known - lost)
+            lost |= await lost_keys(system, plan.nodes, known - lost)
             await asyncio.gather(*writes)
-            found = {"cuts": cut, "acknowledged": len(acknowledged), "lost": len(lost)}
-            print(json.dumps(found), flush=True)
+            counts = {"cuts": cut, "acknowledged": len(acknowledged), "lost": len(lost)}
+            print(json.dumps(counts), flush=True)
     finally:
         await system.stop()
 

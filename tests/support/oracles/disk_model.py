@@ -1,8 +1,8 @@
-"""Any sequence of writes, syncs and new names, then a power cut, beside a model of ext4.
+"""Compares a simulated disk with a model of ext4, after random operations and a power loss.
 
-``python -m tests.support.oracles.disk_model FOLDER FIRST LAST``, in a namespace where it may mount,
-prints the seeds after which something else is left than in the model. That follows forward what
-gets to the disk, and takes nothing back.
+``python -m tests.support.oracles.disk_model FOLDER FIRST LAST`` must run in a namespace that allows
+mounting. It prints the seeds for which the two differ. The model tracks what reaches the disk,
+whereas the implementation undoes what did not.
 """
 
 import json
@@ -17,18 +17,18 @@ from tests.support.harness.disks import BLOCK, Disk, left, opened, sync_folder, 
 
 @dataclass
 class File:
-    """What a file holds, and what the disk has of it."""
+    """The current and the durable contents of a file."""
 
     data: bytes = b""
     disk: bytes = b""
-    sizes: list[int] = field(default_factory=list)  # that the journal will have
+    sizes: list[int] = field(default_factory=list)  # pending until the next journal commit
     is_synced: bool = True
     is_emptied: bool = False
-    replaces: bool = False  # what was there, so that the journal waits for its data
+    replaces: bool = False  # replaces older contents, so the journal waits for its data
 
 
-class Model:
-    """Files by their paths; a folder is None. It does the same to the files of this folder."""
+class Ext4Model:
+    """Files by path, with None for folders. Each operation also runs on the working directory."""
 
     def __init__(self) -> None:
         self.names: dict[str, File | None] = {}
@@ -36,9 +36,9 @@ class Model:
         self._files: list[File] = []
 
     def file(self, name: str) -> File:
-        found = self.names[name]
-        assert found is not None
-        return found
+        file = self.names[name]
+        assert file is not None
+        return file
 
     def make(self, name: str) -> None:
         Path(name).touch(exist_ok=False)
@@ -78,8 +78,8 @@ class Model:
             if moved is self.names[new]:
                 return
             moved.replaces |= not moved.is_synced
-        for each in [each for each in self.names if f"{each}/".startswith(f"{name}/")]:
-            self.names[new + each.removeprefix(name)] = self.names.pop(each)
+        for entry in [entry for entry in self.names if f"{entry}/".startswith(f"{name}/")]:
+            self.names[new + entry.removeprefix(name)] = self.names.pop(entry)
 
     def sync(self, name: str) -> None:
         if name not in self.names or self.names[name] is None:
@@ -89,12 +89,12 @@ class Model:
                 os.fsync(file)
             self._write(self.file(name))
         self._disk = dict(self.names)
-        for each in self._files:
-            if each.replaces:
-                self._write(each)
-            for size in each.sizes:
-                each.disk = each.disk[:size].ljust(size, b"\0")
-            each.sizes = []
+        for entry in self._files:
+            if entry.replaces:
+                self._write(entry)
+            for size in entry.sizes:
+                entry.disk = entry.disk[:size].ljust(size, b"\0")
+            entry.sizes = []
 
     @staticmethod
     def _write(file: File) -> None:
@@ -105,53 +105,53 @@ class Model:
         return {name: file and file.disk for name, file in sorted(self._disk.items())}
 
 
-def act(model: Model, chance: Random) -> None:
-    """Do anything that can be done."""
+def random_operation(model: Ext4Model, rng: Random) -> None:
+    """Apply one random, valid operation."""
     folders = [name for name, file in model.names.items() if file is None]
     known = [name for name, file in model.names.items() if file is not None]
-    place = chance.choice(["", *(f"{name}/" for name in folders)])
-    new = f"{place}{len(model.names)}{chance.choice('abcd')}"
+    place = rng.choice(["", *(f"{name}/" for name in folders)])
+    new = f"{place}{len(model.names)}{rng.choice('abcd')}"
     if new in model.names:
         return
-    if not known or chance.random() < 0.1:
+    if not known or rng.random() < 0.1:
         model.make(new)
         return
-    name = chance.choice(known)
+    name = rng.choice(known)
     size = len(model.file(name).data)
-    data = chance.randbytes(chance.choice([1, 100, BLOCK, 6000]))
-    match chance.randrange(12):
+    data = rng.randbytes(rng.choice([1, 100, BLOCK, 6000]))
+    match rng.randrange(12):
         case 0 | 1:
             model.write(name, size, data)
         case 2 | 3:
-            model.write(name, chance.randrange(3 * BLOCK), data)
+            model.write(name, rng.randrange(3 * BLOCK), data)
         case 4:
-            model.resize(name, chance.choice([0, size // 2, size + 5000]))
+            model.resize(name, rng.choice([0, size // 2, size + 5000]))
         case 5:
             model.sync(name)
         case 6:
-            model.sync(chance.choice([".", *folders]))
+            model.sync(rng.choice([".", *folders]))
         case 7:
-            model.rename(name, chance.choice([new, *known]))
+            model.rename(name, rng.choice([new, *known]))
         case 8:
             model.link(name, new)
         case 9:
             model.make_folder(new)
         case 10:
-            empty = [one for one in folders if all(f"{one}/" not in each for each in model.names)]
-            model.delete(chance.choice([name, *empty]))
+            empty = [one for one in folders if all(f"{one}/" not in entry for entry in model.names)]
+            model.delete(rng.choice([name, *empty]))
         case 11 if folders:
-            moved = chance.choice(folders)
+            moved = rng.choice(folders)
             if not new.startswith(f"{moved}/"):
                 model.rename(moved, new)
 
 
-def try_seed(folder: Path, seed: int) -> bool:
-    """Return whether the same is left after any sequence as in the model."""
+def matches_model(folder: Path, seed: int) -> bool:
+    """Return whether the disk matches the model after this seed's operations."""
     folder.mkdir()
-    disk, model, chance = Disk(folder), Model(), Random(seed)
+    disk, model, rng = Disk(folder), Ext4Model(), Random(seed)
     os.chdir(folder)
-    for _ in range(chance.randrange(1, 60)):
-        act(model, chance)
+    for _ in range(rng.randrange(1, 60)):
+        random_operation(model, rng)
     os.chdir(folder.parent)
     disk.cut()
     return left(folder) == model.left()
@@ -160,4 +160,4 @@ def try_seed(folder: Path, seed: int) -> bool:
 if __name__ == "__main__":
     place, first, last = Path(sys.argv[1]), int(sys.argv[2]), int(sys.argv[3])
     seeds = range(first, last + 1)
-    print(json.dumps([seed for seed in seeds if not try_seed(place / str(seed), seed)]))
+    print(json.dumps([seed for seed in seeds if not matches_model(place / str(seed), seed)]))

@@ -20,7 +20,7 @@ from replication.plan.units import to_toml
 STDIN = Path("-")
 EXPECTED = (
     "expected a Compose file, the output of `kubectl get pods -o json`, or a list of SSH hosts "
-    "such as admin@10.0.0.1, one a line"
+    "such as admin@10.0.0.1, one per line"
 )
 
 
@@ -71,7 +71,7 @@ def _document(text: str) -> Any:
     except yaml.YAMLError as error:
         raise ConfigError([str(error).splitlines()[0]]) from None
     except RecursionError:
-        raise ConfigError(["too many levels within one another"]) from None
+        raise ConfigError(["the input is nested too deeply"]) from None
 
 
 def _comment(found: Cluster, name: str) -> Iterator[str]:
@@ -79,7 +79,7 @@ def _comment(found: Cluster, name: str) -> Iterator[str]:
     yield from found.remarks
     variable = found.known.login(found.members[0].environment).get("password_from")
     if variable and not any(variable in remark for remark in found.remarks):
-        yield f"First: export {variable}=..."
+        yield f"Before the run: export {variable}=..."
 
 
 def _tables(found: Cluster) -> Iterator[tuple[str, Any]]:

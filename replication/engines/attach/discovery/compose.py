@@ -120,8 +120,8 @@ class _Project:
                 return address
         raise ConfigError(
             [
-                f"services.{name}: this machine does not reach its port {port}, expected a fixed "
-                f'one such as ports: ["{port}:{port}"]'
+                f"services.{name}: port {port} is not reachable from this machine; publish it on "
+                f'a fixed port, such as ports: ["{port}:{port}"]'
             ]
         )
 
@@ -134,7 +134,9 @@ class _Project:
         else:
             match = PORTS.fullmatch(self.text(given))
             if match is None:
-                raise ConfigError([f'services.{name}: "{given}" is no port, expected "5433:5432"'])
+                raise ConfigError(
+                    [f'services.{name}: "{given}" is not a port mapping such as "5433:5432"']
+                )
             host_ip, outer, inner, protocol = match.group("place", "outer", "inner", "protocol")
         outside, inside = _range(outer), _range(inner)
         if len(outside) == len(inside) and (protocol or "tcp") == "tcp":
@@ -178,7 +180,7 @@ class _Project:
         name = external.get("name") if isinstance(external, Mapping) else definition.get("name")
         called = self.text(name) or (network if external else f"{self._name}_{network}")
         if not NAME.fullmatch(called):
-            raise ConfigError([f'networks.{network}: "{called}" is no name of a network'])
+            raise ConfigError([f'networks.{network}: "{called}" is not a valid network name'])
         return called
 
     def faults(self, links: Sequence[Link]) -> dict[str, str]:
@@ -215,7 +217,7 @@ def _tables(document: Mapping[str, Any], key: str) -> Mapping[str, Mapping[str, 
         }
         if all(isinstance(table, Mapping) for table in tables.values()):
             return tables
-    raise ConfigError([f"{key}: expected a table with a table for each"])
+    raise ConfigError([f"{key}: expected a mapping from names to definitions"])
 
 
 def _range(ports: str | None) -> range:

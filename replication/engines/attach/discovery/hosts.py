@@ -21,16 +21,21 @@ def listed(text: str) -> Sequence[str]:
 def cluster(found: Sequence[str], engine: str | None) -> Cluster:
     """Return the cluster on these hosts. Raises ConfigError."""
     if engine is None:
-        raise ConfigError(["which database runs on these hosts? Say --engine etcd, for instance"])
+        raise ConfigError(
+            ["a host list does not name the database; add --engine etcd, for example"]
+        )
     if duplicates := [host for host in dict.fromkeys(found) if found.count(host) > 1]:
         raise ConfigError([f"{', '.join(duplicates)} is listed twice"])
     known = known_as(engine)
     members = []
     for host in found:
         match = HOST.fullmatch(host)
-        assert match is not None, "listed has seen to that"
+        assert match is not None, "the hosts were validated when they were parsed"
         members.append(Member(match["host"], {"host": host}))
-    remarks = [f"The unit of systemd may have another name: systemctl list-units '{known.unit}*'"]
+    remarks = [
+        "The systemd unit may have a different name; check with: systemctl list-units "
+        f"'{known.unit}*'"
+    ]
     return Cluster(known, members, _faults(known, members), remarks)
 
 

@@ -18,7 +18,9 @@ def cluster(document: Mapping[str, Any], engine: str | None) -> Cluster:
     """Return the cluster among these pods. Raises ConfigError."""
     kind = document["kind"]
     if kind not in ("List", "PodList", "Pod"):
-        raise ConfigError([f"it is a {kind}, expected the output of `kubectl get pods -o json`"])
+        raise ConfigError(
+            [f"the input is a {kind}, expected the output of `kubectl get pods -o json`"]
+        )
     try:
         pods = {pod["metadata"]["name"]: pod for pod in document.get("items", [document])}
         containers = {name: pod["spec"]["containers"] for name, pod in pods.items()}
@@ -37,10 +39,13 @@ def cluster(document: Mapping[str, Any], engine: str | None) -> Cluster:
         remarks = list(_password(variables, known, _namespace(pods[names[0]])))
         faults = _faults([pods[name] for name in names])
         if not faults:
-            remarks.append("Nobody makes a deleted pod anew under its name, so none is struck.")
+            remarks.append(
+                "No faults can be injected: a deleted pod would not be recreated under the same "
+                "name."
+            )
         return Cluster(known, members, faults, remarks)
     except (KeyError, TypeError, AttributeError) as error:
-        raise ConfigError([f"not pods as kubectl prints them: {error!r}"]) from None
+        raise ConfigError([f"the input is not a pod list in kubectl's format: {error!r}"]) from None
 
 
 def _namespace(pod: Mapping[str, Any]) -> str:
@@ -68,7 +73,7 @@ def _faults(pods: Sequence[Mapping[str, Any]]) -> dict[str, str]:
             return {}
     namespace = namespaces.pop()
     if not NAME.fullmatch(namespace):
-        raise ConfigError([f"{namespace!r} is no name of a namespace"])
+        raise ConfigError([f"{namespace!r} is not a valid namespace name"])
     kubectl = f"kubectl --namespace {namespace}"
     return {
         "kill": f"{kubectl} delete pod {{pod}} --now",
@@ -84,4 +89,5 @@ def _password(variables: Mapping[str, Any], known: Known, namespace: str) -> Ite
     if secret:
         key = secret["key"].replace(".", "\\.")
         get = f"kubectl --namespace {namespace} get secret {secret['name']}"
-        yield f"First: export {name}=$({get} --output jsonpath='{{.data.{key}}}' | base64 --decode)"
+        decode = f"{get} --output jsonpath='{{.data.{key}}}' | base64 --decode"
+        yield f"Before the run: export {name}=$({decode})"

@@ -18,7 +18,7 @@ class Known:
     engine: str
     title: str
     port: int
-    unit: str  # of systemd
+    unit: str  # systemd unit
     image: re.Pattern[str]
     user: tuple[str, ...] = ()
     user_without: str = ""  # default user if no user variable is set and there is no password
@@ -107,13 +107,13 @@ def known_as(engine: str) -> Known:
     for known in KNOWN:
         if known.engine == engine.lower():
             return known
-    raise ConfigError([f'"{engine}" can\'t be described this way, expected {LISTED}'])
+    raise ConfigError([f'cannot generate a site file for "{engine}", expected {LISTED}'])
 
 
 def choose(
     images: Mapping[str, Sequence[str]], engine: str | None, kind: str
 ) -> tuple[Known, Sequence[str]]:
-    """Return the database and the services or pods that run it, judging by their images.
+    """Return the database and the services or pods that run it, based on their images.
 
     ``kind`` is their noun for messages, such as "service". Raises ConfigError unless exactly one
     database has several members.
@@ -128,19 +128,17 @@ def choose(
     several = {name: members for name, members in members_by_engine.items() if len(members) > 1}
     if len(several) > 1:
         listing = " and ".join(f"{name} ({', '.join(several[name])})" for name in several)
-        raise ConfigError([f"there is {listing}; choose with --engine {next(iter(several))}"])
+        raise ConfigError([f"found {listing}; choose one with --engine {next(iter(several))}"])
     if not several:
         alone = [
-            f"{members[0]} alone runs {name}"
+            f"only {members[0]} runs {name}, expected several nodes"
             for name, members in members_by_engine.items()
             if members
         ]
         wanted_text = engine or LISTED
-        raise ConfigError(
-            ["; ".join(alone) or f"no {kind} runs {wanted_text}, by the name of its image"]
-        )
+        raise ConfigError(["; ".join(alone) or f"no {kind} has an image of {wanted_text}"])
     (name, members), *_ = several.items()
     for member in members:
         if not NAME.fullmatch(member):
-            raise ConfigError([f"{member!r} is no name of a {kind}"])
+            raise ConfigError([f"{member!r} is not a valid {kind} name"])
     return known_as(name), members

@@ -20,6 +20,7 @@ class Question:
     judge: str = ""  # an independent check that confirms the finding
     settings: Sequence[str] = ()
     timed: bool = False  # it measures time, so an overloaded machine invalidates it
+    command_label: str = ""  # comment after its scenario's command; needed in its first column
 
     def is_wrong(self, value: float) -> bool:
         """Return whether this value of the metric is an anomaly."""
@@ -30,61 +31,63 @@ _LOST = "{system} lost {value} acknowledged writes"
 QUESTIONS = (
     Question(
         "crash",
-        "Leader dies: writes lost",
+        "Leader crash: lost writes",
         "real-crash",
         "lost-writes",
         0,
-        f"{_LOST} when the leader died",
+        f"{_LOST} when the leader crashed",
         "durability",
         "linearizability",
+        command_label="Leader crash",
     ),
-    Question(
-        "outage", "… nobody can write for", "real-crash", "write-outage", None, "", timed=True
-    ),
+    Question("outage", "… write downtime", "real-crash", "write-outage", None, "", timed=True),
     Question(
         "cut",
-        "Leader cut off: writes lost",
+        "Leader isolated: lost writes",
         "real-partition",
         "lost-writes",
         0,
-        f"{_LOST} when the leader was cut off",
+        f"{_LOST} when a network partition isolated the leader",
         "durability",
         "linearizability",
+        command_label="Leader isolated",
     ),
     Question(
         "stale",
-        "… reads of the past",
+        "… stale reads",
         "real-partition",
         "stale-reads",
         0,
-        "{system} answered {value} reads with the past when a node was cut off",
+        "{system} returned {value} stale reads during a network partition",
         "freshness",
         "linearizability",
     ),
     Question(
         "power",
-        "Power cut: writes lost",
+        "Power loss: lost writes",
         "power-cut",
         "lost-writes",
         0,
-        f"{_LOST} in a power cut",
+        f"{_LOST} on power loss",
         "durability",
         "linearizability",
+        command_label="Power loss",
     ),
     Question(
         "money",
-        "Money left of 1,000 after transfers",
+        "Total balance after transfers (should be 1,000)",
         "transfers",
         "money-left",
         1000,
-        "{value} of 1,000 were in the accounts of {system} after transfers",
+        "{system} ended with a total balance of {value} instead of 1,000 after transfers",
         "money",
         "isolation",
         SMALL,
+        command_label="Transfers",
     ),
     Question(
         "level",
-        "… isolation level seen",
+        "… observed isolation level",
         "transfers",
         "isolation-level",
         None,

@@ -16,16 +16,16 @@ from replication.wording.phrases import listed
 PAGE, FOLDER = "record.md", "record"
 RUNS_MIN = 5  # a cell with fewer runs shows no result
 _STAMPS = ("version", "date")
-HEAD = """# The record
+HEAD = """# Database results
 
 {answer}
 
-Each had at least three nodes on one machine, and clients wrote while the leader died, while it was
-cut off, or while all nodes lost power. Bold is what went wrong: the link says why, and has the
-command that repeats it.
+Each system ran with at least three nodes on one machine. Clients kept writing while the leader
+crashed, a network partition isolated the leader, or all nodes lost power. Anomalies are in bold;
+each links to an explanation and the command that reproduces it.
 """
 BUSY = """\
-- "At most" says that the machine was busy with other things: that makes an outage longer.
+- "At most" means that the machine was overloaded, which makes an outage longer.
 """
 EARLIER_OUTAGES = """\
 - Outages were measured as the longest wait for any acknowledgement, even if every request was
@@ -33,27 +33,27 @@ EARLIER_OUTAGES = """\
   reported as "no outage".
 """
 TAIL = """
-- Bold isn't always a broken promise: each page says what the documentation has on it. It was
-  counted, and confirmed by a second check that goes another way.
-- A cell has the smallest and the largest result of at least five runs. Yours may lie beside them:
-  compare "none" with "some", and seconds with minutes. What is empty was not tried.
+- An anomaly does not always violate a guarantee: each page says what the system's documentation
+  states. Anomalies were counted by one check and confirmed by a second, independent one.
+- A cell shows the minimum and maximum of at least five runs. Your results may fall outside that
+  range: compare "none" with "some", and seconds with minutes. An empty cell was not tested.
 - Lost writes are lower bounds: a loss is invisible if a later write replaces the key before any
   read. Lost updates and writes discarded by last-write-wins are other metrics.
-{earlier}{busy}- The disks of a power cut are simulated. They take back what was not synced.
-- Raft and Dynamo are ours: a yardstick.
+{earlier}{busy}- Power loss uses simulated disks, which discard all unsynced writes.
+- Raft and Dynamo are this project's own implementations, included as a baseline.
 
-## Repeat a cell
+## Reproduce a result
 
-Take the command of its column, and put the options of its row in the place of `--leader etcd`. A
-database that you lack comes with `replication systems --get NAME`.
+Use the command for the column, and replace `--leader etcd` with the options of the row. To install
+a missing database, run `replication systems --get NAME`.
 
 ```
 {commands}
 ```
 
-A report also judges what you haven't asked for, such as the length of an outage, and may end with
-"not all could be judged". What it counted stands all the same. `replication record docs` does all
-of it, as far as it is missing or older than your releases.
+A report also checks other things, such as the length of an outage, and some of those checks may be
+inconclusive. Its counts are still valid. `replication record docs` performs all runs that are
+missing or were made with a different release than the one installed.
 """
 
 
@@ -93,8 +93,10 @@ def _answer(rows: Sequence[Row], runs: Sequence[Run]) -> str:
             lossless.append(row.title)
     sentences = [
         f"**{listed(lost, len(lost))} lost acknowledged writes.**" if lost else "",
-        f"With the settings below them, {listed(fixable)} lost none." if fixable else "",
-        f"{listed(lossless, len(lossless))} lost none at all." if lossless else "",
+        f"With the alternative settings in the table, {listed(fixable)} lost none."
+        if fixable
+        else "",
+        f"{listed(lossless, len(lossless))} lost none in any test." if lossless else "",
     ]
     return "\n".join(filter(None, sentences))
 
@@ -137,6 +139,14 @@ def _cell(row: Row, question: Question, runs: Sequence[Run]) -> str:
     return "none" if question.right == 0 else text
 
 
+def _has_only_upper_bound(row: Row, question: Question, runs: Sequence[Run]) -> bool:
+    """Return whether a cell shows an outage that was measured on an overloaded machine."""
+    if question.name not in row.asks or len(counted(runs, row, question)) >= RUNS_MIN:
+        return False
+    values = _values(counted(runs, row, question, busy=True), question)
+    return len(values) >= RUNS_MIN and written(question.measure, max(values)) != NO_OUTAGE
+
+
 def _confirmed(run: Run, question: Question) -> str:
     level = run.figures.get("isolation-level")
     if question.judge in run.violated:
@@ -155,16 +165,14 @@ def _table(rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
     yield f"| | {' | '.join(question.heading for question in QUESTIONS)} |"
     yield "|---" * (len(QUESTIONS) + 1) + "|"
     for before, row in pairwise([None, *shown]):
-        assert row is not None, "only the first one has none before it"
+        assert row is not None, "only the predecessor of the first row is None"
         results = " | ".join(_cell(row, question, runs) for question in QUESTIONS)
         same_system = before is not None and before.system == row.system
         yield f"| {f'… {row.words}' if same_system else _called(row)} | {results} |"
     commands = {command(question, "--leader etcd"): question for question in reversed(QUESTIONS)}
-    lines = [
-        f"{line}  # {question.heading.partition(':')[0]}" for line, question in commands.items()
-    ]
+    lines = [f"{line}  # {question.command_label}" for line, question in commands.items()]
     busy = any(
-        _cell(row, question, runs).startswith("at most") for row in shown for question in QUESTIONS
+        _has_only_upper_bound(row, question, runs) for row in shown for question in QUESTIONS
     )
     earlier = any(run.metric_definitions == 1 and "write-outage" in run.figures for run in runs)
     yield TAIL.format(
@@ -172,7 +180,7 @@ def _table(rows: Sequence[Row], runs: Sequence[Run]) -> Iterator[str]:
         earlier=EARLIER_OUTAGES if earlier else "",
         busy=BUSY if busy else "",
     )
-    yield "| | options | version | tried | who replaces its leader, and what isn't as it ships |"
+    yield "| | options | version | tested | failover and non-default settings |"
     yield "|---|---|---|---|---|"
     printed: set[tuple[str, str]] = set()
     for row in shown:
@@ -207,22 +215,28 @@ def _finding(
         sentence, source = documented
         yield f"{sentence} ([source]({source}))"
     else:
-        yield "Nothing in its documentation was found that explains this. Take it with care."
+        yield (
+            "We found no explanation for this in the system's documentation, so treat the result "
+            "with caution."
+        )
     checks = question.witness, question.judge  # the first checks only what is guaranteed
     examples = [(run, name) for name in checks for run in cell_runs if name in run.witnesses]
     for example, name in examples[:1]:
         yield f"For example, with seed {example.seed}: {example.witnesses[name]}"
     if sum(map(question.is_wrong, _values(cell_runs, question))) == 1:
         # Runs with other settings may have missed so rare an anomaly, so suggest no fix.
-        yield f"Only one of {len(cell_runs)} runs showed it, so yours may not. Take it with care."
+        yield (
+            f"Only one of {len(cell_runs)} runs showed this anomaly, so yours may not. Treat the "
+            "result with caution."
+        )
     elif cures := [*_cures(row, question, rows, runs)]:
-        yield f"It did not happen with {' or '.join(cures)}."
+        yield f"The anomaly did not occur with {' or '.join(cures)}."
     yield ""
     yield "```"
     yield command(question, row.options)
     yield "```"
     yield ""
-    yield "| seed | version | result | acknowledged writes | confirmed by | what the fault did |"
+    yield "| seed | version | result | acknowledged writes | confirmed by | injected fault |"
     yield "|---:|---|---:|---:|---|---|"
     for run in cell_runs:
         result = written(question.measure, run.figures[question.measure])
@@ -236,4 +250,4 @@ def _finding(
         )
         yield f"| {' | '.join(map(str, cells))} | {'; '.join(run.evidence)} |"
     yield ""
-    yield "[The record](../record.md)"
+    yield "[Database results](../record.md)"

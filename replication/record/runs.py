@@ -81,7 +81,9 @@ def read(folder: Path) -> list[Run]:
     except FileNotFoundError:
         return []
     except (ValueError, KeyError, TypeError, AttributeError) as error:
-        raise ConfigError([f"{path}: this is no record ({error}); move it away"]) from None
+        raise ConfigError(
+            [f"{path}: not a valid database results file ({error}); move or delete it"]
+        ) from None
 
 
 def write(folder: Path, runs: Iterable[Run]) -> None:
@@ -159,9 +161,9 @@ def _measures(scenario: str) -> Iterator[str]:
 def _doubt(side: SideFindings) -> str:
     """Return why a run is inconclusive, or "". A fault without a confirmed effect is a reason."""
     ineffective = [
-        f"fault {fault.number} did nothing" for fault in side.faults if not fault.effective
+        f"fault {fault.number} had no effect" for fault in side.faults if not fault.effective
     ]
-    reasons = [*side.problems, "it was interrupted" if side.interrupted else "", side.unserved]
+    reasons = [*side.problems, "the run was interrupted" if side.interrupted else "", side.unserved]
     return next(filter(None, [*reasons, *ineffective]), "")
 
 

@@ -22,13 +22,12 @@ CHAPTERS = {  # pages in menu order; missing pages are skipped
         *(f"docs/{name}" for name in ("testing", "histories", "python", "commands", "figures")),
         "scenarios/README",
     ),
-    "Build on it": ("CONTRIBUTING", "docs/extend", "docs/design", "CHANGELOG"),
+    "Development": ("CONTRIBUTING", "docs/extend", "docs/design", "CHANGELOG"),
     "Labs": ("labs/*",),
     "Findings": ("docs/record/*",),
 }
-LIVE = (
-    'Both clusters in your browser: <a href="live/index.html">break them</a>.'  # not a Sphinx page
-)
+# An HTML link, because the live page is not built by Sphinx.
+LIVE = '<a href="live/index.html">Inject faults into both clusters</a> in your browser.'
 ICON = """<svg xmlns="http://www.w3.org/2000/svg" viewBox="0 0 16 16">
 <circle cx="5" cy="8" r="4.5" fill="#3f4fb5"/><circle cx="11" cy="8" r="4.5" fill="#2fa084"/>
 </svg>
@@ -60,11 +59,13 @@ def publish(root: Path, folder: Path, pyodide: str = "") -> list[str]:
     The live page needs ``pyodide``, see ``live.site.export``.
     """
     if not (root / "docs").is_dir():
-        raise ConfigError([f"{root}: there is no docs/; run this in a clone of the repository"])
+        raise ConfigError([f"{root}: docs/ not found; run this in a clone of the repository"])
     try:
         from sphinx.application import Sphinx
     except ModuleNotFoundError:
-        raise ConfigError([f"the site needs Sphinx: {install_command('site')}"]) from None
+        raise ConfigError(
+            [f"building the site needs Sphinx; run: {install_command('site')}"]
+        ) from None
     with TemporaryDirectory() as temporary:
         source = Path(temporary) / "source"
         _gather(root, source, live=bool(pyodide))

@@ -1,4 +1,4 @@
-"""The record: which runs are missing, what a cell says, and the site."""
+"""Database results: missing runs, table cells, finding pages and the static site."""
 
 import re
 from dataclasses import replace
@@ -25,48 +25,53 @@ LOST = {"lost-writes": 3.0, "acknowledged-writes": 1200.0, "write-outage": 2.5e8
 
 def crashes(count: int, **changes: object) -> list[Run]:
     """Return runs of real-crash that lost 0, 1, 2 ... writes."""
-    made = Run(ROW.name, "real-crash", 0, ROW.version(), "2026-12-24", LOST, ["linearizability"])
-    made = replace(made, metric_definitions=METRIC_DEFINITIONS)
+    template = Run(
+        ROW.name, "real-crash", 0, ROW.version(), "2026-12-24", LOST, ["linearizability"]
+    )
+    template = replace(template, metric_definitions=METRIC_DEFINITIONS)
     figures = [{**LOST, "lost-writes": float(lost)} for lost in range(count)]
     return [
-        replace(made, seed=seed, figures=each, **changes) for seed, each in enumerate(figures, 1)
+        replace(template, seed=seed, figures=stored, **changes)
+        for seed, stored in enumerate(figures, 1)
     ]
 
 
-def test_only_what_is_missing_or_older_is_run() -> None:
+def test_only_missing_or_outdated_runs_are_executed() -> None:
     row = replace(ROW, asks=("crash", "outage"))  # both from one run
     assert [job.seed for job in runs.missing([row], crashes(3), range(1, 6))] == [4, 5]
     assert len(runs.missing([row], crashes(5, version="0.0.1"), range(1, 6))) == 5
     assert len(runs.missing([row], crashes(5, doubt="the machine was too busy"), range(1, 6))) == 5
 
 
-def test_a_cell_has_the_range_of_at_least_five_runs_that_count(tmp_path: Path) -> None:
+def test_cell_shows_the_range_of_at_least_five_valid_runs(tmp_path: Path) -> None:
     assert f"| Raft | {DASH} | {DASH} |" in page.write(tmp_path, [ROW], crashes(4)).read_text()
     text = page.write(tmp_path, [ROW], crashes(5)).read_text()
     assert "| Raft | **[0 to 4](record/raft-crash.md)** | 250 ms |" in text
     assert "**Raft lost acknowledged writes.**" in text
     finding = (tmp_path / "record" / "raft-crash.md").read_text()
-    assert finding.startswith("# Raft lost 0 to 4 acknowledged writes when the leader died")
+    assert finding.startswith("# Raft lost 0 to 4 acknowledged writes when the leader crashed")
     assert "replication run real-crash --leader raft --seeds 1-5" in finding
     assert "| 5 | 0.1.0 | 4 | 1,200 | linearizability |" in finding
-    clean = [replace(each, figures={**LOST, "lost-writes": 0.0}) for each in crashes(5)]
+    clean = [replace(stored, figures={**LOST, "lost-writes": 0.0}) for stored in crashes(5)]
     assert "| Raft | none |" in page.write(tmp_path, [ROW], clean).read_text()
     assert not (tmp_path / "record" / "raft-crash.md").exists()
 
 
 @pytest.mark.parametrize("times", [1, 2])
-def test_what_one_run_alone_has_shown_has_no_cure(times: int, tmp_path: Path) -> None:
+def test_no_fix_is_suggested_for_an_anomaly_seen_in_one_run(times: int, tmp_path: Path) -> None:
     other = replace(ROW, words="careful")
-    clean = [replace(each, figures={**LOST, "lost-writes": 0.0}) for each in crashes(5)]
-    found = clean[:-times] + crashes(5)[-times:]
-    page.write(tmp_path, [ROW, other], found + [replace(each, row=other.name) for each in clean])
+    clean = [replace(stored, figures={**LOST, "lost-writes": 0.0}) for stored in crashes(5)]
+    results = clean[:-times] + crashes(5)[-times:]
+    page.write(
+        tmp_path, [ROW, other], results + [replace(stored, row=other.name) for stored in clean]
+    )
     text = (tmp_path / "record" / "raft-crash.md").read_text()
-    assert ("Only one of 5 runs showed it" in text) is (times == 1)
-    assert ("It did not happen with" in text) is (times == 2)
+    assert ("Only one of 5 runs showed this anomaly" in text) is (times == 1)
+    assert ("The anomaly did not occur with" in text) is (times == 2)
 
 
-def test_a_busy_machine_spoils_times_and_not_losses(tmp_path: Path) -> None:
-    busy = [replace(each, busy=True) for each in crashes(5)]
+def test_overloaded_machine_invalidates_timings_but_not_losses(tmp_path: Path) -> None:
+    busy = [replace(stored, busy=True) for stored in crashes(5)]
     text = page.write(tmp_path, [ROW], busy).read_text()
     assert "| Raft | **[0 to 4](record/raft-crash.md)** | at most 250 ms |" in text
     assert page.BUSY in text
@@ -77,11 +82,11 @@ def test_a_busy_machine_spoils_times_and_not_losses(tmp_path: Path) -> None:
 
 def test_an_outage_of_zero_is_no_outage(tmp_path: Path) -> None:
     def table(*outages_ns: float, busy: bool = False) -> str:
-        found = [
+        results = [
             replace(run, figures={**LOST, "write-outage": outage_ns})
             for run, outage_ns in zip(crashes(5, busy=busy), outages_ns, strict=True)
         ]
-        return page.write(tmp_path, [ROW], found).read_text()
+        return page.write(tmp_path, [ROW], results).read_text()
 
     assert "| no outage |" in table(0, 0, 0, 0, 0)
     assert "| no outage |" in table(0, 0, 0, 0, 0, busy=True)
@@ -96,7 +101,7 @@ def test_outages_of_the_earlier_definition_are_marked_and_measured_again(tmp_pat
     assert not runs.missing([replace(ROW, asks=("crash",))], earlier, range(1, 6))
 
 
-def test_a_record_is_read_as_it_was_written(tmp_path: Path) -> None:
+def test_stored_runs_round_trip(tmp_path: Path) -> None:
     runs.write(tmp_path, crashes(2))
     assert runs.read(tmp_path) == crashes(2)
     [stored] = runs.read(ROOT / "tests" / "support" / "record_of_format_1")
@@ -108,25 +113,27 @@ def test_a_record_is_read_as_it_was_written(tmp_path: Path) -> None:
 
 @pytest.mark.processes
 @pytest.mark.long
-def test_a_run_stays_with_its_logs_and_its_command(
+def test_run_keeps_its_logs_and_its_reproduce_command(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     short = ("run.duration=2s", "run.warmup=200ms", "fault[1].at=500ms", "fault[1].for=500ms")
-    found = runs.perform(runs.Job(ROW, "real-crash", short, 3))
-    assert found.figures["lost-writes"] == 0
-    kept = tmp_path / "runs" / "latest"
-    assert "event=node_started" in (kept / "leader" / "n1" / "node.log").read_text()
-    assert "replication run real-crash --leader raft --seed 3" in (kept / "run.json").read_text()
+    results = runs.perform(runs.Job(ROW, "real-crash", short, 3))
+    assert results.figures["lost-writes"] == 0
+    run_folder = tmp_path / "runs" / "latest"
+    assert "event=node_started" in (run_folder / "leader" / "n1" / "node.log").read_text()
+    assert (
+        "replication run real-crash --leader raft --seed 3" in (run_folder / "run.json").read_text()
+    )
 
 
-def test_systems_are_named_as_people_type_them(tmp_path: Path) -> None:
+def test_system_names_ignore_case_and_spaces(tmp_path: Path) -> None:
     arguments = ["record", str(tmp_path), "--systems", " Raft, MySQL,"]
     assert "mysql is not in the record: raft, dynamo" in CliRunner().invoke(main, arguments).output
 
 
-def test_every_row_asks_what_there_is() -> None:
-    known = {each.name for each in QUESTIONS}
+def test_rows_refer_only_to_existing_columns() -> None:
+    known = {stored.name for stored in QUESTIONS}
     for row in rows():
         assert {*row.asks, *row.says} <= known, row.name
         assert row.title
@@ -134,14 +141,14 @@ def test_every_row_asks_what_there_is() -> None:
 
 @pytest.mark.long
 @pytest.mark.filterwarnings("ignore::PendingDeprecationWarning")  # of MyST in Sphinx
-def test_the_site_has_no_dead_link_and_loads_nothing_from_elsewhere(tmp_path: Path) -> None:
+def test_site_has_no_broken_links_or_external_resources(tmp_path: Path) -> None:
     assert publish(ROOT, tmp_path) == []
-    for place in tmp_path.rglob("*.html"):
-        text = place.read_text(encoding="utf-8")
+    for path in tmp_path.rglob("*.html"):
+        text = path.read_text(encoding="utf-8")
         for kind, address in re.findall(
             r'<(a|link|script|img)\b[^>]*?(?:href|src)="([^"]+)"', text
         ):
             if "://" in address:
-                assert kind == "a", f"{place.name} loads {address}"
+                assert kind == "a", f"{path.name} loads {address}"
             elif path := re.sub(r"[#?].*", "", address):
-                assert (place.parent / path).exists(), f"{place.name}: {address}"
+                assert (path.parent / path).exists(), f"{path.name}: {address}"

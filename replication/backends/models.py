@@ -33,7 +33,7 @@ class Model:
     def outage_words(self) -> str:
         """The downtime and its source, such as "60 to 120 s, documented"."""
         if self.outage is None:
-            return "until somebody acts"
+            return "until a manual failover"
         low, high = self.outage
         span = f"{low:g} to {high:g} s" if low else f"under {high:g} s"
         return f"{span}, {'derived' if self.derived else 'documented'}"

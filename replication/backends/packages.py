@@ -16,7 +16,7 @@ def install_command(extra: str) -> str:
     marker = f"extra == '{extra}'"
     requirements = [requirement.partition(";") for requirement in requires("replication") or ()]
     names = [name.strip() for name, _, rest in requirements if marker in rest.replace('"', "'")]
-    assert names, f"there is an extra {extra}"
+    assert names, f"the project defines the extra {extra}"
     if find_spec("pip") is None and shutil.which("uv"):
         return shlex.join(["uv", "pip", "install", "--python", sys.executable, *names])
     return shlex.join([sys.executable, "-m", "pip", "install", *names])

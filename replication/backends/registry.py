@@ -30,7 +30,7 @@ def _hidden(module: str) -> str:
     top_level = sys.modules.get(module.partition(".")[0])
     if "." not in module or top_level is None or hasattr(top_level, "__path__"):
         return ""
-    return f"{top_level.__file__} hides the package {top_level.__name__!r}: rename it"
+    return f"{top_level.__file__} shadows the package {top_level.__name__!r}; rename the file"
 
 
 def on_side(name: str, family: Family) -> str:
@@ -91,7 +91,7 @@ def modelled(name: str) -> Backend:
     """Return the backend that models a system; raise ConfigError if there is no such model."""
     model = models().get(name.lower())
     if model is None:
-        raise ConfigError([f'there is no model "{LIKE}{name}"; there are: {", ".join(models())}'])
+        raise ConfigError([f'no model "{LIKE}{name}"; available: {", ".join(models())}'])
     backend = load_backend(model.backend)
     title = f"{backend.title} modelled on {model.system}"
     return replace(backend, name=f"{LIKE}{name.lower()}", title=title, model=model)

@@ -39,19 +39,19 @@ def candidates(needs: Needs) -> tuple[Candidate, ...]:
     standbys = {**_PATRONI, **_reads(needs, "primary"), "priority": _preferred(needs)}
     raft = {**elections, **_reads(needs, "linearizable"), "priority": _preferred(needs)}
     return (
-        Candidate("consensus", "One leader with consensus", "raft", majority, raft,
+        Candidate("consensus", "Single-leader with consensus", "raft", majority, raft,
                   _milliseconds(elections["election_timeout_max"])),
-        Candidate("synchronous", "One leader with synchronous standbys", "primary_backup",
+        Candidate("synchronous", "Single-leader with synchronous standbys", "primary_backup",
                   majority, {**standbys, "mode": "semi_sync"}, _PATRONI_FAILOVER_MS),
-        Candidate("asynchronous", "One leader with asynchronous standbys", "primary_backup",
+        Candidate("asynchronous", "Single-leader with asynchronous standbys", "primary_backup",
                   1, {**standbys, "mode": "async"}, _PATRONI_FAILOVER_MS),
-        Candidate("quorum-merged", "No leader, conflicts merged", "dynamo",
+        Candidate("quorum-merged", "Leaderless with merged conflicts", "dynamo",
                   copies, {**quorum, "versions": "dvv"}),
-        Candidate("quorum-last", "No leader, the last write wins", "dynamo",
+        Candidate("quorum-last", "Leaderless with last-write-wins", "dynamo",
                   copies, {**quorum, "versions": "lww"}),
-        Candidate("leaders-merged", "Several leaders, conflicts merged",
+        Candidate("leaders-merged", "Multi-leader with merged conflicts",
                   "multi_leader", 1, {"versions": "dvv"}),
-        Candidate("leaders-last", "Several leaders, the last write wins", "multi_leader",
+        Candidate("leaders-last", "Multi-leader with last-write-wins", "multi_leader",
                   1, {"versions": "hlc"}),
     )  # fmt: skip
 

@@ -20,35 +20,31 @@ class Needs:
     """Answers to the questions of ``replication decide``. Each has a typical default."""
 
     regions: tuple[str, ...] = setting(
-        (), "towns or regions of your data centres, such as Frankfurt, Virginia; empty: only one"
+        (),
+        "cities or regions of your data centres, such as Frankfurt, Virginia; empty: one "
+        "data centre",
     )
     round_trips: Mapping[str, Mapping[str, str]] | None = setting(
-        None, "round trips between regions of your own", {"paris": {"tokyo": "220ms"}}
+        None, "custom round-trip times between regions", {"paris": {"tokyo": "220ms"}}
     )
     reads_per_s: int = setting(100, "reads per second")
     writes_per_s: int = setting(50, "writes per second")
-    value_bytes: int = setting(256, "bytes of a value")
-    keys: int = setting(500, "keys that are in use at a time")
-    longest_outage_ns: int = setting(
-        5_000_000_000, "longest time without writes that does not hurt"
-    )
+    value_bytes: int = setting(256, "value size in bytes")
+    keys: int = setting(500, "number of keys in active use")
+    longest_outage_ns: int = setting(5_000_000_000, "longest acceptable write downtime")
     may_lose_writes: bool = setting(
-        False, "may an acknowledged write be lost, for example with a machine that burns?"
+        False, "may an acknowledged write be lost, for example when a machine is destroyed?"
     )
-    may_read_stale: bool = setting(False, "may a read return an older value?")
-    can_merge: bool = setting(
-        False, "can the application merge two values that were written at once?"
-    )
-    one_order: bool = setting(False, "must all agree who was first, as for locks and unique names?")
-    together: bool = setting(
-        False, "must two values change together or not at all, as when money is moved?"
-    )
+    may_read_stale: bool = setting(False, "may a read return a stale value?")
+    can_merge: bool = setting(False, "can the application merge concurrently written values?")
+    one_order: bool = setting(False, "do writes need a total order, as for locks and unique names?")
+    together: bool = setting(False, "do you need multi-key transactions, as for money transfers?")
     n: int = setting(3, "leaderless: replicas of each key (N)")
     w: int | None = setting(
-        None, "leaderless: replicas that must have a write (W); default: what you need", 2
+        None, "leaderless: write quorum (W); default: derived from your requirements", 2
     )
     r: int | None = setting(
-        None, "leaderless: replicas that are asked by a read (R); default: what you need", 2
+        None, "leaderless: read quorum (R); default: derived from your requirements", 2
     )
 
     def problems(self, members: int) -> Iterator[str]:
@@ -60,7 +56,10 @@ class Needs:
             if (getattr(self, name) or 1) > self.n:
                 yield f"{name} is {getattr(self, name)}, expected at most n = {self.n}"
         if min(self.reads_per_s, self.writes_per_s) < 0 or not self.rate:
-            yield "reads_per_s and writes_per_s: expected 0 or more, and not 0 both"
+            yield (
+                "reads_per_s and writes_per_s must not be negative, and at least one must be "
+                "positive"
+            )
 
     @property
     def rate(self) -> int:
@@ -106,9 +105,11 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
         del parsed["w"], parsed["r"]
     needs = read_fields(Needs, parsed, (), 0, problems)
     problems.raise_if_any()
-    assert isinstance(needs, Needs), "nothing is wrong with it"
+    assert isinstance(needs, Needs), "errors were raised above"
     for one, other in unknown_pairs(needs.regions, needs.distances_ns):
-        problems.add("round_trips", f'there is none between {one} and {other}, such as "80ms"')
+        problems.add(
+            "round_trips", f'no round-trip time between {one} and {other}; add one such as "80ms"'
+        )
     problems.raise_if_any()
     return needs
 
@@ -116,7 +117,9 @@ def make_needs(tables: Mapping[str, Any], source: str) -> Needs:
 def needs_toml() -> str:
     """Return a file to start from, every question with its default."""
     lines = Table("", "", setting_keys(Needs)).lines()
-    return "\n".join(["# What do you need? Then: replication decide needs.toml", "", *lines, ""])
+    return "\n".join(
+        ["# Enter your requirements, then run: replication decide needs.toml", "", *lines, ""]
+    )
 
 
 # The questions asked interactively; the other keys can only be set in a file.
@@ -155,14 +158,14 @@ def understood(key: Key, text: str, own: Collection[str] = ()) -> Any:
 def _number(text: str) -> int:
     match = _NUMBER.fullmatch(text.casefold().removesuffix("/s").strip())
     if match is None:
-        more = " (a dot could be either: leave it out)" if re.fullmatch(r"[\d.]+", text) else ""
-        raise ValueError(f'"{text}" is no whole number, expected one such as 2000{more}')
+        more = " (omit the dot, which is ambiguous)" if re.fullmatch(r"[\d.]+", text) else ""
+        raise ValueError(f'"{text}" is not a whole number such as 2000{more}')
     return int(re.sub(r"\D", "", match[1])) * _THOUSANDS.get((match[2] or "").casefold(), 1)
 
 
 def _bytes(text: str) -> int:
     match = _BYTES.fullmatch(text)
-    assert match is not None, "it takes anything"
+    assert match is not None, "the pattern matches any text"
     return _number(match[1]) * {"k": 1024, "m": 1024 * 1024}.get((match[2] or "").casefold(), 1)
 
 
@@ -171,12 +174,12 @@ def _time(text: str) -> str:
     if match is None:
         if re.fullmatch(r"[\d.]+", text):
             raise ValueError(f'"{text}" has no unit, expected "{text} s" or "{text} minutes"')
-        raise ValueError(f'"{text}" is no time, expected one such as "10 s" or "1 minute"')
+        raise ValueError(f'"{text}" is not a duration such as "10 s" or "1 minute"')
     unit = next(
         (unit for unit, spellings in _TIME_UNITS.items() if match[2].casefold() in spellings), None
     )
     if unit is None:
-        raise ValueError(f'"{match[2]}" is no unit of time, expected ms, s, minutes or hours')
+        raise ValueError(f'"{match[2]}" is not a time unit, expected ms, s, minutes or hours')
     written = f"{1 if match[1][0].isalpha() else match[1]}{unit}"
     duration_ns(written)  # raises ValueError if it is invalid
     return written
@@ -204,7 +207,7 @@ def _region(name: str, own: Collection[str]) -> str:
     if region is None:
         cities = ", ".join(CALLED[built_in][0] for built_in in regions())
         raise ValueError(
-            f"the way to {name} is not known. Known are {cities}; for others give round_trips in a "
+            f"unknown region {name}. Built-in regions: {cities}; for others, set round_trips in a "
             "file (replication decide --example)"
         )
     return region

@@ -27,10 +27,10 @@ from replication.report.rows import with_range
 MONTH_S = 30 * 24 * 3600
 # Rows of the table that compares all candidates: (label, trial, metric).
 ROWS = (
-    ("A write takes (median)", WELL, "write-p50"),
-    ("A read takes (median)", WELL, "read-p50"),
+    ("Write latency (median)", WELL, "write-p50"),
+    ("Read latency (median)", WELL, "read-p50"),
     ("Write outage after a crash", CRASH, "write-outage"),
-    ("Share of the busiest machine in the work", WELL, "busiest-node"),
+    ("Fraction of the load on the busiest node", WELL, "busiest-node"),
 )
 
 
@@ -49,7 +49,7 @@ def sentences(advice: Advice) -> list[str]:
     for system in systems(advice.work, advice.advised):
         lines.append(f"  {system.name}: {settings(advice.work, system)} ({system.source})")
         verify = command(advice.work, advice.advised, system)
-        lines += [f"    measure it: {verify}"] if verify else []
+        lines += [f"    test it: {verify}"] if verify else []
     return lines
 
 
@@ -57,7 +57,7 @@ def headline(advice: Advice) -> str:
     """Return the recommendation in one sentence."""
     design = _lower(advice.advised.name)
     products = _names(advice, advice.advised)
-    return f"Take {products}: {design}." if products else f"Take {design}."
+    return f"Use {products}: {design}." if products else f"Use {design}."
 
 
 def caution(advice: Advice) -> Iterator[str]:
@@ -65,9 +65,10 @@ def caution(advice: Advice) -> Iterator[str]:
     needed, had = advice.work.rate, rate_measured(advice.work, real=not _simulated(advice))
     if had < needed:
         yield (
-            f"Measured at {had:,} of your {needed:,} operations a second: more is too much for one "
-            "simulated machine. If it is for yours, split the data over several clusters, or take "
-            "a system that does; what is said here then holds for each part."
+            f"Measured at {had:,} of your {needed:,} operations per second, because a higher rate "
+            "would saturate one simulated machine. If it would saturate yours too, shard the "
+            "data over several clusters or use a system that does; these results then apply to "
+            "each shard."
         )
 
 
@@ -75,9 +76,9 @@ def answers(advice: Advice) -> list[Answer]:
     """Return the four questions with their answers."""
     return [
         Answer("Why?", list(_why(advice))),
-        Answer("How sure is that?", list(_how_sure(advice))),
+        Answer("How reliable is this result?", list(_how_sure(advice))),
         Answer("What does it cost?", list(_cost(advice))),
-        Answer("What would change it?", list(_change(advice))),
+        Answer("What would change the recommendation?", list(_change(advice))),
     ]
 
 
@@ -85,17 +86,28 @@ def _why(advice: Advice) -> Iterator[str]:
     best = advice.advised
     if advice.missed:
         missed = "; ".join(need.words for need in advice.missed)
-        yield f"Nothing meets all your needs. This comes closest, and misses: {missed}."
+        yield (
+            "No design meets all your requirements. This one comes closest, but does not meet: "
+            f"{missed}."
+        )
     else:
-        yield "It meets all your needs, and no design that does is clearly faster."
+        yield (
+            "It meets all your requirements, and no other design that meets them is clearly faster."
+        )
     yield f"{_takes(advice, best)}."
     if 1 < len(nodes(advice.work)) == len(advice.work.regions) and best.copies > 1:
-        yield "A write waits until another region has it: then it outlives the loss of one."
+        yield (
+            "A write waits until a second region has stored it, so it survives the loss of one "
+            "region."
+        )
     met = [need.words for need in advice.needs if need.asked and need.met_by[best]]
     if met:
         yield f"{_upper('; '.join(met))}."
     if location := _leader_place(advice, best):
-        yield f"Keep the leader in {location}: from there the ways to all others are shortest."
+        yield (
+            f"Place the leader in {location}, which has the shortest round trips to the other "
+            "regions."
+        )
 
 
 def _how_sure(advice: Advice) -> Iterator[str]:
@@ -103,12 +115,15 @@ def _how_sure(advice: Advice) -> Iterator[str]:
     times = f"with {SEEDS} seeds" if _simulated(advice) else "once, on real processes"
     yield (
         f"{'Simulated' if _simulated(advice) else 'Measured'} {times}, at "
-        f"{rate_measured(work, real=not _simulated(advice)):,} operations a second on "
-        f"{work.keys:,} keys. In brackets: the lowest and the highest median."
+        f"{rate_measured(work, real=not _simulated(advice)):,} operations per second on "
+        f"{work.keys:,} keys. Brackets show the lowest and highest median."
     )
     if work.regions and not work.round_trips:
-        yield f"Distances are {SOURCE}; round_trips in a file has your own."
-    yield "The design was measured, not the products: the commands below do that."
+        yield f"Round-trip times are {SOURCE}; to use your own, set round_trips in a file."
+    yield (
+        "These runs measure the design, not the products. To test a product, use the commands "
+        "below."
+    )
 
 
 def _cost(advice: Advice) -> Iterator[str]:
@@ -117,20 +132,22 @@ def _cost(advice: Advice) -> Iterator[str]:
     spread = f" in {len(work.regions)} regions" if len(work.regions) > 1 else ""
     copies = work.n if best.backend == "dynamo" else machines
     stored = formats.byte_count(copies * work.keys * work.value_bytes)
-    yield f"{machines} machines{spread}. Each value is on {copies} of them: {stored} in all."
+    yield (
+        f"{machines} machines{spread}. Each value is stored on {copies} of them, {stored} in total."
+    )
     idle_memory = [
         f"{system.name} about {system.memory_mb} MB"
         for system in systems(work, best)
         if system.memory_mb
     ]
     if idle_memory:
-        yield f"Memory of a node before it has data: {listing(idle_memory)}."
+        yield f"Memory per empty node: {listing(idle_memory)}."
     yield from _in_the_dark(advice)
     if advice.traffic is not None and advice.traffic.value is not None:
         per_month = advice.traffic.value * work.rate * MONTH_S / 1e9
         yield (
-            f"{per_month:,.0f} GB a month go from one region to another, which clouds charge for: "
-            f"{_text(advice.traffic)} for each operation."
+            f"Cross-region traffic, which cloud providers charge for, is {per_month:,.0f} GB per "
+            f"month ({_text(advice.traffic)} per operation)."
         )
 
 
@@ -145,7 +162,7 @@ def _change(advice: Advice) -> Iterator[str]:
     for alternative in advice.others:
         yield _other(advice, alternative)
     if not advice.others:
-        yield "None of your answers: whatever else you need, it stays the best."
+        yield "Nothing: this design remains the best with any other answers."
 
 
 def _other(advice: Advice, each: Other) -> str:
@@ -204,7 +221,7 @@ def _upper(words: str) -> str:
 
 def _text(found: Figure) -> str:
     row = find_measure(found.measure)
-    assert row is not None, "the table has it"
+    assert row is not None, "the metric is defined"
     return with_range(row, found.values)
 
 
@@ -221,7 +238,7 @@ def page(advice: Advice) -> str:
             (label, [figure(trials, trial, name) for trials in advice.trials.values()])
             for label, trial, name in ROWS
         ],
-        dark=[
+        power_loss_products=[
             [system for system in systems(advice.work, candidate) if system.synced]
             for candidate in advice.trials
         ],

@@ -1,4 +1,4 @@
-"""Products that work like a candidate; they are listed in ``systems.toml``."""
+"""Products that work like a candidate; they are listed in ``products.toml``."""
 
 import shlex
 from collections.abc import Mapping, Sequence

@@ -146,7 +146,7 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
         for candidate, guarantee in guarantees.items()
     }
     yield Need(
-        "no acknowledged write is lost, not even with a machine",
+        "no acknowledged write is lost, even if a machine is destroyed",
         not needs.may_lose_writes,
         safe,
         dict.fromkeys(trials, "a few acknowledged writes may be lost"),
@@ -160,7 +160,7 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
             candidate: guarantee.fresh and safe[candidate]
             for candidate, guarantee in guarantees.items()
         },
-        dict.fromkeys(trials, "reads may be out of date"),
+        dict.fromkeys(trials, "reads may be stale"),
         "every read must return the latest value",
     )
     yield Need(
@@ -171,35 +171,35 @@ def _needs(needs: Needs, trials: Trials) -> Iterator[Need]:
         "the application can't merge values",
     )
     yield Need(
-        "all agree who was first",
+        "writes are totally ordered",
         needs.one_order,
         {
             candidate: guarantee.one_order and safe[candidate]
             for candidate, guarantee in guarantees.items()
         },
-        dict.fromkeys(trials, "nobody needs locks or unique names"),
-        "all must agree who was first",
+        dict.fromkeys(trials, "you need no locks or unique names"),
+        "writes must be totally ordered",
     )
     yield Need(
-        "two values change together or not at all",
+        "multi-key transactions are atomic",
         needs.together,
         {candidate: guarantee.transactions for candidate, guarantee in guarantees.items()},
-        dict.fromkeys(trials, "each value can change by itself"),
-        "two values must change together",
+        dict.fromkeys(trials, "you need no multi-key transactions"),
+        "you need multi-key transactions",
     )
     outages = {
         candidate: figure(trials[candidate], CRASH, "write-outage").worst for candidate in trials
     }
     limit = f"{needs.longest_outage_ns / SECOND_NS:g} s"
     yield Need(
-        f"writes go on within {limit} after a crash",
+        f"writes resume within {limit} after a crash",
         True,
         {
             candidate: outage is not None and outage <= needs.longest_outage_ns
             for candidate, outage in outages.items()
         },
         {
-            candidate: f"writes may stop for {_stopped_s(needs, candidate, outage)} s"
+            candidate: f"writes may be unavailable for {_stopped_s(needs, candidate, outage)} s"
             for candidate, outage in outages.items()
         },
         "",

@@ -29,9 +29,9 @@ CRASH_KEYS = 500
 # The trials by name: the question of each.
 WELL, CRASH, TRAFFIC = "well", "crash", "traffic"
 QUESTIONS: Mapping[str, str] = {
-    WELL: "What does it cost while nothing fails?",
-    CRASH: "How long are writes down after a node has died, the leader if there is one?",
-    TRAFFIC: "How much goes from one region to another?",
+    WELL: "What are the latency and load without faults?",
+    CRASH: "How long are writes unavailable after a node crashes (the leader, if there is one)?",
+    TRAFFIC: "How much traffic crosses regions?",
 }
 
 
@@ -89,7 +89,7 @@ def figure(trials: Sequence[Trial], trial: str, name: str) -> Figure:
 
 def promises(needs: Needs, each: Candidate) -> Promises:
     """Return what a candidate guarantees with its settings."""
-    plan = read_scenario(tables(needs, each, WELL), each.key, "the needs").plan
+    plan = read_scenario(tables(needs, each, WELL), each.key, "the requirements").plan
     choice = plan.backends[Family(each.side)]
     return load_backend(choice.path).promises(choice.settings, len(plan.nodes))
 

@@ -18,7 +18,9 @@ FIRST_LINE_MAX = 256
 class NodeSettings:
     """Settings of a program backend."""
 
-    first: int = setting(1, "the number of n1 for the program; 0: as with Maelstrom's --node-count")
+    first: int = setting(
+        1, "number in the first node's id: 1 for n1, or 0 for n0 as with Maelstrom's --node-count"
+    )
 
     def problems(self, members: int) -> Iterable[str]:
         if self.first not in (0, 1):
@@ -47,8 +49,8 @@ def program(name: str) -> Backend:
         consistencies=frozenset(),
         # "A workload for a linearizable key-value store" (doc/workloads.md, "Lin-kv")
         promises=lambda settings, members: Promises(
-            "What Maelstrom's workloads ask for: reads and writes are linearizable, or no element "
-            "of a set is lost.",
+            "As Maelstrom's workloads require, reads and writes are linearizable or, for sets, "
+            "no element is lost.",
             one_order=True,
             durable=True,
             fresh=True,
@@ -66,21 +68,24 @@ def program(name: str) -> Backend:
 def _problem(path: Path) -> str:
     """Return why a program can't be started, "" if it can."""
     if not path.exists():
-        return "there is no such program"
+        return "program not found"
     if path.is_dir():
         return "this is a folder, expected a program"
     if not os.access(path, os.X_OK):
-        return f"it is not executable, expected: chmod +x {path}"
+        return f"the file is not executable; run: chmod +x {path}"
     with path.open("rb") as file:
         head = file.read(FIRST_LINE_MAX)
     if head.startswith(ELF):
         return ""
     if not head.startswith(SCRIPT):
-        return "its first line has to say what runs it, such as #!/usr/bin/env python3"
+        return "the first line must name an interpreter, such as #!/usr/bin/env python3"
     line, _, _ = head.partition(b"\n")
     if line.endswith(b"\r"):
-        return "its first line ends as on Windows (CR LF), expected LF alone"
+        return "the first line has a Windows line ending (CRLF); convert the file to LF"
     interpreter = line.removeprefix(SCRIPT).decode(errors="replace").split()
     if not interpreter or not Path(interpreter[0]).exists():
-        return f"its first line names {' '.join(interpreter) or 'nothing'}, which is not there"
+        return (
+            "the interpreter in the first line does not exist: "
+            f"{' '.join(interpreter) or '(empty)'}"
+        )
     return ""

@@ -56,7 +56,7 @@ class Program(DatabaseNode):
         """Write a line to the program's stdin. The line is dropped if it is not running."""
         if self.is_running:
             stdin = self._running[0].stdin
-            assert stdin is not None, "it is a pipe"
+            assert stdin is not None, "stdin is a pipe"
             if not stdin.is_closing():
                 stdin.write(line + b"\n")
 
@@ -73,7 +73,7 @@ class Program(DatabaseNode):
 
     async def _listen(self) -> None:
         stdout = self._running[0].stdout
-        assert stdout is not None, "it is a pipe"
+        assert stdout is not None, "stdout is a pipe"
         partial_line = b""
         while chunk := await stdout.read(CHUNK_BYTES):
             *lines, partial_line = (partial_line + chunk).split(b"\n")
@@ -89,8 +89,8 @@ class Program(DatabaseNode):
             # "Maelstrom nodes must not print anything that is not a message to STDOUT"
             # (doc/protocol.md)
             excerpt = line.decode(errors="replace").strip()[:SHOWN_MAX]
-            problem = f"{self.name} printed a line that is no message ({error}): {excerpt}"
-            self._failed(NodeFailed(self.name, f"{problem}\n    Logs belong on standard error"))
+            problem = f"{self.name} printed a line that is not a valid message ({error}): {excerpt}"
+            self._failed(NodeFailed(self.name, f"{problem}\n    Write logs to standard error"))
             return False
         self._take(self.name, message, line)
         return True

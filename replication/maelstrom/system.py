@@ -42,8 +42,11 @@ SERVING_TIMEOUT_S = 30.0
 PREPARE_TIMEOUT_S = 5.0  # per replica
 CONTENTS_TIMEOUT_S = 10.0
 POLL_S = 0.02
-NOT_OURS = "a program has the clock and the disk of this machine"
-REAL_TIME = "A program has real time: its seed repeats operations and faults, not the whole run."
+NOT_OURS = "clock and disk faults are not supported: a program uses this machine's clock and disk"
+REAL_TIME = (
+    "A program runs in real time: the seed reproduces its operations and faults, but not the "
+    "whole run."
+)
 # Fault kinds that programs support: this process controls their processes and their messages.
 TAKEN = [
     kind
@@ -55,9 +58,9 @@ TAKEN = [
 WHY_NOT = {
     **dict.fromkeys(
         ("lin-kv", "seq-kv", "lww-kv", "lin-tso"),  # doc/services.md
-        "Maelstrom's services are not offered",
+        "Maelstrom's services are not supported",
     ),
-    "n0": "the first one is n1, and n0 with --set first=0",  # src/maelstrom/core.clj
+    "n0": "node ids start at n1; use --set first=0 to start at n0",  # src/maelstrom/core.clj
 }
 
 
@@ -103,10 +106,10 @@ class Programs:
         """Yield an error message for each part of the plan that programs don't support."""
         for fault in plan.faults:
             if family in fault.targets and fault.kind not in TAKEN:
-                expected = f"expected {', '.join(TAKEN[:-1])} or {TAKEN[-1]}"
-                yield f"fault[{fault.number}]: {fault.kind} can't be done to a program: {expected}"
+                hint = f"expected {', '.join(TAKEN[:-1])} or {TAKEN[-1]}"
+                yield f"fault[{fault.number}]: cannot inject {fault.kind} into a program: {hint}"
         if family in plan.updates_applied and plan.workload.kind != "set":
-            yield f'no program counts by itself, expected workload.update.{family} = "put"'
+            yield f'programs do not support counter updates; set workload.update.{family} = "put"'
 
     # Messages.
 
@@ -159,9 +162,9 @@ class Programs:
                         async with asyncio.timeout(PREPARE_TIMEOUT_S):
                             return await self._workload.prepare(node)
                     except TimeoutError:
-                        last_error = f"{node} does not answer a write"
+                        last_error = f"{node} does not respond to a write"
                     except OperationError as error:
-                        last_error = f"{node} answers a write with: {error.message}"
+                        last_error = f"{node} failed a write: {error.message}"
                     await asyncio.sleep(POLL_S)
         except TimeoutError:
             message = f"no key could be written within {SERVING_TIMEOUT_S:g} s"
@@ -202,9 +205,9 @@ class Programs:
             async with asyncio.timeout(PROBE_TIMEOUT_S):
                 await self._workload.probe(node)
         except TimeoutError:
-            return f"{node} does not answer a read", False
+            return f"{node} does not respond to a read", False
         except OperationError as error:
-            return f"{node} answers a read with: {error.message}", True
+            return f"{node} failed a read: {error.message}", True
         return "", True
 
     async def stop(self) -> None:
@@ -307,7 +310,7 @@ class Programs:
             async with asyncio.timeout(CONTENTS_TIMEOUT_S):
                 return await self._workload.contents(node)
         except (OperationError, TimeoutError) as error:
-            raise NoAnswer(f"{node} does not tell what it holds: {error!r}") from None
+            raise NoAnswer(f"cannot read the contents of {node}: {error!r}") from None
 
     async def watch_machine(self, until_ns: int) -> None:
         await self._waiting.watch_load(until_ns + self.clock.zero_ns)
@@ -331,4 +334,4 @@ class Programs:
     async def command(
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
-        raise InvalidRequest("a program takes no commands")
+        raise InvalidRequest("a program does not support admin commands")

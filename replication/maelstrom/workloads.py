@@ -24,7 +24,7 @@ NOBODY = "P nobody:1|"  # prefix of a value that no client has written
 
 
 class Workload(ABC):
-    """Translates client operations to Maelstrom requests; see ``engines.work.Store``."""
+    """Translates client operations to Maelstrom requests; see ``engines.kv_adapter.Store``."""
 
     def __init__(self, asking: Asking, hosts: Mapping[str, Host], keys: Sequence[str]) -> None:
         self.hosts = hosts
@@ -162,7 +162,7 @@ class Broadcast(Workload):
         elements: dict[str, list[str]] = {key: [] for key in self._keys}
         values = (await self._ask(node, "read")).get("messages") or []
         if not isinstance(values, list):
-            raise Indefinite("MALFORMED", f"{node} answered read with messages that are no list")
+            raise Indefinite("MALFORMED", f"{node} answered read, but `messages` is not a list")
         for value in values:
             text = self._text(value)
             for key in elements if text.startswith(NOBODY) else (self._sets[text],):

@@ -1,4 +1,4 @@
-"""A kind of replication that nobody here knows: one file, and everything works with it."""
+"""A third-party replication protocol in a single file works with the simulator and checkers."""
 
 from replication.analysis.analyse import verdicts
 from replication.analysis.findings import Verdict
@@ -8,13 +8,13 @@ from replication.protocol import Family
 from replication.simulation.execute import simulate
 
 
-def test_an_atomic_register_without_a_leader_keeps_its_promises() -> None:
+def test_leaderless_atomic_register_meets_its_guarantees() -> None:
     abd = ["cluster.leaderless=tests.support.abd:backend", "expect=[]", "run.duration=4s"]
     plan = make_plan(load_scenario("leader-crash", [*abd, "fault[1].for=1s"]), 3)
     side = simulate(plan, Family.LEADERLESS)
     assert side.broken is None
-    found = verdicts(side.history)
+    findings = verdicts(side.history)
     for check in ("linearizability", "durability", "freshness"):
-        assert found[check].promised, check
-        assert found[check].verdict is Verdict.VALID, found[check].summary
-        assert found[check].coverage.judged > 100, check
+        assert findings[check].promised, check
+        assert findings[check].verdict is Verdict.VALID, findings[check].summary
+        assert findings[check].coverage.judged > 100, check

@@ -1,4 +1,4 @@
-"""Programs that speak Maelstrom's protocol take part as replicas."""
+"""Programs that speak Maelstrom's protocol run as replicas."""
 
 import asyncio
 import json
@@ -64,10 +64,10 @@ for line in sys.stdin:
 """
 
 
-def node_of_the_manual() -> str:
-    found = re.search(r"```python\n(#!.*?)```", MANUAL.read_text(), re.DOTALL)
-    assert found is not None, "the manual has a whole program"
-    return found[1]
+def manual_example() -> str:
+    match = re.search(r"```python\n(#!.*?)```", MANUAL.read_text(), re.DOTALL)
+    assert match is not None, "the manual contains a complete program"
+    return match[1]
 
 
 def quorum_node() -> str:
@@ -113,28 +113,30 @@ def scenario(
 
 
 def run(program: Path, *faults: dict[str, Any], **workload: Any) -> SideFindings:
-    """Simulate a side that is a program, and see that nothing of it is left."""
+    """Run a program as one side, and assert that none of its processes remain."""
     runs = program.parent / "runs"
-    found = api.simulate(scenario(program, *faults, **workload), runs=runs, families=["leaderless"])
-    assert not working_in(runs)
-    return found.sides["leaderless"]
+    findings = api.simulate(
+        scenario(program, *faults, **workload), runs=runs, families=["leaderless"]
+    )
+    assert not pids_in_folder(runs)
+    return findings.sides["leaderless"]
 
 
-def working_in(folder: Path) -> list[int]:
-    """Return the processes that work in a folder or below."""
-    found = []
-    for place in Path("/proc").glob("[0-9]*/cwd"):
+def pids_in_folder(folder: Path) -> list[int]:
+    """Return the processes whose working directory is in ``folder``."""
+    pids = []
+    for link in Path("/proc").glob("[0-9]*/cwd"):
         try:
-            if place.readlink().is_relative_to(folder):
-                found.append(int(place.parent.name))
+            if link.readlink().is_relative_to(folder):
+                pids.append(int(link.parent.name))
         except OSError:
             continue  # it has ended
-    return found
+    return pids
 
 
-@pytest.mark.parametrize("node", [node_of_the_manual, quorum_node])
+@pytest.mark.parametrize("node", [manual_example, quorum_node])
 @pytest.mark.long
-def test_a_right_program_is_right(write: Write, node: Callable[[], str]) -> None:
+def test_correct_program_passes_the_checks(write: Write, node: Callable[[], str]) -> None:
     side = run(write(node()), KILL)
     assert side.problems == []
     (fault,) = side.faults
@@ -154,19 +156,19 @@ def test_a_program_is_preloaded_and_stopped(write: Write) -> None:
 
 
 @pytest.mark.long
-def test_a_wrong_program_is_found_wrong(write: Write) -> None:
+def test_incorrect_program_violates_the_checks(write: Write) -> None:
     text = quorum_node()
     for right, wrong in (("for node in nodes", "for node in [me]"), ("len(nodes) / 2", "0")):
         assert right in text
         text = text.replace(right, wrong)
-    side = run(write(text))  # each replica is alone
+    side = run(write(text))  # the replicas never communicate
     assert side.findings["linearizability"].verdict == "violated"
     assert side.findings["convergence"].verdict == "violated"
 
 
 @pytest.mark.parametrize("peers", ["peers", "[]"])
 @pytest.mark.long
-def test_broadcast_is_adding_to_a_set(write: Write, peers: str) -> None:
+def test_broadcast_is_checked_as_a_set(write: Write, peers: str) -> None:
     side = run(write(GOSSIP.replace("in peers", f"in {peers}")), **SETS)
     assert side.problems == []
     assert side.findings["elements"].coverage.judged
@@ -175,30 +177,30 @@ def test_broadcast_is_adding_to_a_set(write: Write, peers: str) -> None:
 
 
 @pytest.mark.long
-def test_a_number_is_compared_and_set(write: Write) -> None:
-    alone = """#!/usr/bin/env python3
+def test_compare_and_set_is_linearizable(write: Write) -> None:
+    single_node = """#!/usr/bin/env python3
 import json, sys
-held = {}
+values = {}
 for line in sys.stdin:
     message = json.loads(line)
     body, answer = message["body"], {}
     key = body.get("key")
     match body["type"]:
-        case "read" if key not in held:
+        case "read" if key not in values:
             answer = {"type": "error", "code": 20}
         case "read":
-            answer = {"value": held[key]}
+            answer = {"value": values[key]}
         case "write":
-            held[key] = body["value"]
-        case "cas" if held[key] != body["from"]:
+            values[key] = body["value"]
+        case "cas" if values[key] != body["from"]:
             answer = {"type": "error", "code": 22}
         case "cas":
-            held[key] = body["to"]
+            values[key] = body["to"]
     answer = {"type": body["type"] + "_ok", "in_reply_to": body["msg_id"], **answer}
     print(json.dumps({"src": message["dest"], "dest": message["src"], "body": answer}), flush=True)
 """
-    # Long enough for some of both, however slowly a busy machine begins.
-    side = run(write(alone), mix={"get": 0.5, "compare-and-set": 0.5}, nodes=1, duration="3s")
+    # Long enough for both kinds of operation, even if a busy machine starts slowly.
+    side = run(write(single_node), mix={"get": 0.5, "compare-and-set": 0.5}, nodes=1, duration="3s")
     assert side.problems == []
     swaps = side.findings["linearizability"].coverage.by_kind["compare-and-set"]
     assert swaps > 5
@@ -206,155 +208,162 @@ for line in sys.stdin:
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "message"),
     [
-        ("import json", "its first line has to say what runs it, such as #!/usr/bin/env python3"),
-        ("#!/usr/bin/env python3\r\n", "its first line ends as on Windows (CR LF)"),
-        ("#!/usr/bin/nothing\n", "its first line names /usr/bin/nothing, which is not there"),
+        ("import json", "the first line must name an interpreter, such as #!/usr/bin/env python3"),
+        ("#!/usr/bin/env python3\r\n", "the first line has a Windows line ending (CRLF)"),
+        (
+            "#!/usr/bin/nothing\n",
+            "the interpreter in the first line does not exist: /usr/bin/nothing",
+        ),
     ],
 )
-def test_what_can_not_start_is_refused(write: Write, text: str, words: str) -> None:
-    with pytest.raises(ConfigError, match=re.escape(words)):
+def test_script_with_a_bad_interpreter_line_is_rejected(
+    write: Write, text: str, message: str
+) -> None:
+    with pytest.raises(ConfigError, match=re.escape(message)):
         load_backend(f"node:leader:{write(text)}")
 
 
-def test_what_is_no_program_is_refused(write: Write, tmp_path: Path) -> None:
+def test_path_that_is_not_a_program_is_rejected(write: Write, tmp_path: Path) -> None:
     program = write("")
     program.chmod(0o644)
-    for path, words in (
-        (program, "it is not executable, expected: chmod"),
+    for path, message in (
+        (program, "the file is not executable; run: chmod"),
         (tmp_path, "this is a folder"),
-        (tmp_path / "none", "there is no such program"),
+        (tmp_path / "none", "program not found"),
     ):
-        with pytest.raises(ConfigError, match=words):
+        with pytest.raises(ConfigError, match=message):
             load_backend(f"node:leader:{path}")
 
 
 @pytest.mark.parametrize(
-    ("body", "words"),
+    ("body", "message"),
     [
-        ("echo hello; cat", "n[123] printed a line that is no message .*: hello"),
+        ("echo hello; cat", "n[123] printed a line that is not a valid message .*: hello"),
         ("echo wrong key >&2; exit 3", "ended by itself; see .*node.log\n    wrong key"),
         ("echo what now >&2; cat > /dev/null", "has not answered init within .*\n    what now"),
         (
             """read line; echo '{"src": "n1", "dest": "seq-kv", "body": {}}'; cat > /dev/null""",
-            "sent a message to seq-kv: Maelstrom's services are not offered",
+            "sent a message to seq-kv: Maelstrom's services are not supported",
         ),
         (
             """read line; echo '{"src": "n1", "dest": "n0", "body": {}}'; cat > /dev/null""",
-            "sent a message to n0: the first one is n1, and n0 with --set first=0",
+            "sent a message to n0: node ids start at n1; use --set first=0 to start at n0",
         ),
     ],
 )
-def test_a_program_that_fails_is_named_with_what_it_said(
-    write: Write, monkeypatch: pytest.MonkeyPatch, body: str, words: str
+def test_failing_program_is_reported_with_its_output(
+    write: Write, monkeypatch: pytest.MonkeyPatch, body: str, message: str
 ) -> None:
     monkeypatch.setattr(system, "INIT_TIMEOUT_S", 0.3)
     side = run(write(f"#!/bin/sh\n{body}\n"))
-    assert re.search(words, side.problems[0])
+    assert re.search(message, side.problems[0])
 
 
-def test_a_program_of_another_workload_is_named(write: Write) -> None:
-    side = run(write(node_of_the_manual()), **SETS)
+def test_program_for_another_workload_is_reported(write: Write) -> None:
+    side = run(write(manual_example()), **SETS)
     assert re.search("n[123] refused topology: error 10, not-supported", side.problems[0])
 
 
-def test_names_may_begin_with_n0(write: Write) -> None:
+def test_node_ids_may_start_at_n0(write: Write) -> None:
     program = write("#!/bin/sh\nread line; echo $line >&2; exit 1\n")
     side = run(program, settings={"node": {"first": 0}})
     assert '"node_ids":["n0","n1","n2"]' in side.problems[0]
 
 
-def test_a_fault_that_it_can_not_take_is_refused(write: Write) -> None:
+def test_unsupported_fault_is_rejected(write: Write) -> None:
     clock = {"kind": "clock", "target": "n1", "offset": "1s", "at": "100ms", "for": "100ms"}
-    with pytest.raises(ConfigError, match="clock can't be done to a program: expected kill, "):
-        run(write(node_of_the_manual()), clock)
+    with pytest.raises(ConfigError, match="cannot inject clock into a program: expected kill, "):
+        run(write(manual_example()), clock)
 
 
 @pytest.mark.long
-def test_nothing_stays_behind_a_runner_that_was_killed(write: Write, tmp_path: Path) -> None:
-    # What it has started itself, and what ignores the end of its input, ends too.
+def test_no_process_survives_a_killed_runner(write: Write, tmp_path: Path) -> None:
+    # This includes the program's children, and processes that ignore the end of their input.
     program = write("#!/bin/sh\nsleep 1000 &\nsleep 1000\n")
     command = [sys.executable, "-m", "replication", "simulate", "steady", "--side", "leader"]
     runner = subprocess.Popen([*command, "--leader", f"node:{program}"], cwd=tmp_path)
     try:
-        # All ten are there, for `unshare --kill-child` can be killed before it has a child to kill.
-        wait_for(lambda: [*map(name_of, working_in(tmp_path / "runs"))].count("sleep") == 10)
+        # Wait for all ten: `unshare --kill-child` could be killed before it has a child to kill.
+        wait_for(
+            lambda: [*map(process_name, pids_in_folder(tmp_path / "runs"))].count("sleep") == 10
+        )
     finally:
         os.kill(runner.pid, signal.SIGKILL)
         runner.wait()
-    wait_for(lambda: not working_in(tmp_path))
+    wait_for(lambda: not pids_in_folder(tmp_path))
 
 
-def name_of(pid: int) -> str:
+def process_name(pid: int) -> str:
     try:
         return Path(f"/proc/{pid}/comm").read_text().strip()
     except OSError:  # it has ended
         return ""
 
 
-def wait_for(found: Callable[[], bool]) -> None:
+def wait_for(condition: Callable[[], bool]) -> None:
     for _ in range(600):
-        if found():
+        if condition():
             return
         time.sleep(0.05)
-    raise AssertionError("it does not come to that")
+    raise AssertionError("the condition was not met in time")
 
 
-def answering(**body: object) -> Asking:
-    """Return clients of a program that answers everything alike."""
+def client_with_fixed_reply(**body: object) -> Asking:
+    """Return a client of a fake program that sends the same reply to every request."""
 
-    def tell(_: str, line: bytes) -> None:
+    def write_line(_: str, line: bytes) -> None:
         number = json.loads(line)["body"]["msg_id"]
-        for answers in ([number], number):  # the first one answers nothing
-            told = json.dumps({**body, "in_reply_to": answers}).encode()
-            asking.answered(Message("n1", "c0", Raw(told)))
+        for reply_to in ([number], number):  # the first reply matches no request
+            reply = json.dumps({**body, "in_reply_to": reply_to}).encode()
+            client.answered(Message("n1", "c0", Raw(reply)))
 
-    asking = Asking(tell, {"n1": "n1"}, has_leader=False)
-    return asking
+    client = Asking(write_line, {"n1": "n1"}, has_leader=False)
+    return client
 
 
 @pytest.mark.parametrize("code", [20, 22])
-def test_what_a_program_refuses_for_what_a_key_holds_has_certainly_failed(code: int) -> None:
-    asking = answering(type="error", code=code, text="not now")
+def test_missing_key_and_failed_precondition_are_definite_errors(code: int) -> None:
+    client = client_with_fixed_reply(type="error", code=code, text="not now")
     with pytest.raises(OperationError, match="not now") as refused:
-        asyncio.run(asking.ask("n1", "write", key=1, value=1))
+        asyncio.run(client.ask("n1", "write", key=1, value=1))
     assert refused.value.definite
 
 
-def test_a_program_that_shows_no_list_is_told_so_before_the_load() -> None:
-    workload = Broadcast(answering(type="read_ok", messages=3), {}, ["k"])
-    with pytest.raises(OperationError, match="messages that are no list"):
+def test_read_reply_without_a_list_fails_the_probe() -> None:
+    workload = Broadcast(client_with_fixed_reply(type="read_ok", messages=3), {}, ["k"])
+    with pytest.raises(OperationError, match="`messages` is not a list"):
         asyncio.run(workload.probe("n1"))
 
 
-def test_the_leader_is_who_alone_speaks_to_all() -> None:
-    leading = Leading(["n1", "n2", "n3"])
-    leading.sent("n2", "n1", arrives=True)
-    assert leading.leader is None, "a follower hands a request on"
+def test_leader_is_the_only_node_that_sends_to_all_others() -> None:
+    detector = Leading(["n1", "n2", "n3"])
+    detector.sent("n2", "n1", arrives=True)
+    assert detector.leader is None, "a follower forwards a request"
     for peer in ("n2", "n3"):
-        leading.sent("n1", peer, arrives=True)
-    assert leading.leader == "n1"
+        detector.sent("n1", peer, arrives=True)
+    assert detector.leader == "n1"
     for peer in ("n1", "n2"):
-        leading.sent("n3", peer, arrives=False)
-    assert leading.leader == "n1", "nobody hears the other"
-    leading.forget("n1")
-    assert leading.leader is None
+        detector.sent("n3", peer, arrives=False)
+    assert detector.leader == "n1", "the messages of n3 do not arrive"
+    detector.forget("n1")
+    assert detector.leader is None
     for peer in ("n1", "n3"):
-        leading.sent("n2", peer, arrives=peer == "n3")
-    assert leading.leader == "n2"
+        detector.sent("n2", peer, arrives=peer == "n3")
+    assert detector.leader == "n2"
 
 
-def test_the_leader_is_whom_all_others_ask() -> None:
-    leading = Leading(["n1", "n2", "n3"])
-    leading.sent("n2", "n1", arrives=True)
-    assert leading.leader is None
-    leading.sent("n3", "n1", arrives=True)
-    assert leading.leader == "n1"
-    leading.forget("n1")
-    leading.sent("n2", "n1", arrives=False)
-    leading.sent("n3", "n1", arrives=False)
-    assert leading.leader is None
+def test_leader_is_the_node_that_all_others_send_to() -> None:
+    detector = Leading(["n1", "n2", "n3"])
+    detector.sent("n2", "n1", arrives=True)
+    assert detector.leader is None
+    detector.sent("n3", "n1", arrives=True)
+    assert detector.leader == "n1"
+    detector.forget("n1")
+    detector.sent("n2", "n1", arrives=False)
+    detector.sent("n3", "n1", arrives=False)
+    assert detector.leader is None
 
 
 def lab(program: Path, *arguments: str) -> Result:
@@ -362,18 +371,18 @@ def lab(program: Path, *arguments: str) -> Result:
 
 
 @pytest.mark.long
-def test_a_lab_checks_a_program_and_says_what_it_can_not_check(
+def test_lab_checks_a_program_and_reports_unchecked_parts(
     write: Write, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
     program = write(quorum_node())
-    found = lab(program, "--part", "1")
-    assert "2 of 2 points" in found.output or BUSY in " ".join(found.output.split())
+    result = lab(program, "--part", "1")
+    assert "2 of 2 points" in result.output or BUSY in " ".join(result.output.split())
     program.write_text(quorum_node().replace("disk.seek(0)", "disk.seek(0, 2)"))
-    found = lab(program, "--part", "3", "--seed", "1")
-    assert found.exit_code == 1
-    assert "Again: replication lab check 5 --node" in found.output
-    found = CliRunner().invoke(main, ["lab", "check", "7", "--node", str(program)])
-    assert found.exit_code == 1
-    assert "0 of 10 points" in found.output
-    assert found.output.count("Not checked with --node: ") == 3
+    result = lab(program, "--part", "3", "--seed", "1")
+    assert result.exit_code == 1
+    assert "Reproduce: replication lab check 5 --node" in result.output
+    result = CliRunner().invoke(main, ["lab", "check", "7", "--node", str(program)])
+    assert result.exit_code == 1
+    assert "0 of 10 points" in result.output
+    assert result.output.count("Not checked with --node: ") == 3

@@ -38,7 +38,7 @@ def _causes(view: View, shown: Sequence[Operation], last: Operation) -> Iterator
     if last.node is not None:
         yield from _who_answered(view, last, last.node)
     if last.consistency in ("local", "one"):
-        yield f"The read asked for consistency '{last.consistency}'."
+        yield f"The read requested consistency '{last.consistency}'."
     returned = {version.write_id for version in last.seen}
     for write in shown:
         if write.kind.is_write and write is not last and write.write_id not in returned:
@@ -78,8 +78,8 @@ def _not_among(view: View, write: Operation, last: Operation) -> Iterator[str]:
     queried, holders = last.replicas, write.replicas
     if queried and holders and not set(holders) & set(queried) and write.complete_ns is not None:
         yield (
-            f"None of the nodes asked had acknowledged {write.write_id}; {phrases.listed(holders)} "
-            f"had, by {phrases.moment(view, write.complete_ns)}."
+            f"None of the queried replicas had acknowledged {write.write_id}; "
+            f"{phrases.listed(holders)} had, by {phrases.moment(view, write.complete_ns)}."
         )
 
 
@@ -132,7 +132,7 @@ def _picture(view: View, shown: Sequence[Operation], last: Operation) -> Witness
             for window in view.faults
             if window.meets(start_ns, end_ns)
         ],
-        f"{phrases.plural(hidden, 'further operation')} not drawn" if hidden > 0 else "",
+        f"{phrases.plural(hidden, 'more operation')} not shown" if hidden > 0 else "",
     )
 
 

@@ -49,11 +49,9 @@ def write(view: View, write_id: str | None) -> str:
 def made(view: View, operation: Operation) -> str:
     """Describe a write, naming its client unless the write id already does."""
     description = write(view, operation.write_id)
-    return (
-        description
-        if description.startswith(f"{operation.client}:")
-        else f"{operation.client}'s {description}"
-    )
+    if (operation.write_id or "").startswith(f"{operation.client}:"):
+        return description
+    return f"{operation.client}'s {description}"
 
 
 def versions(view: View, seen: Iterable[SeenVersion]) -> str:
@@ -120,9 +118,9 @@ def fault_on(view: View, node: str, window: Window) -> str | None:
     if node in fault.nodes:
         match fault.kind:
             case "kill":
-                return f"{node} was killed at {start} and started again by {end}"
+                return f"{node} was killed at {start} and restarted by {end}"
             case "stop":
-                return f"{node} was shut down at {start} and started again by {end}"
+                return f"{node} was shut down at {start} and restarted by {end}"
             case "restart":
                 return f"{node} was restarted at {start}"
             case "pause":
@@ -132,7 +130,7 @@ def fault_on(view: View, node: str, window: Window) -> str | None:
     for side in fault.sides:
         others = [name for name in view.history.nodes if name not in side]
         if node in side and others:
-            return f"{node} was cut off from {listed(others)} from {start} to {end}"
+            return f"{node} was partitioned from {listed(others)} from {start} to {end}"
     if node in fault.nodes:
-        return f"fault '{fault.kind}' was in force on {node} from {start} to {end}"
+        return f"fault '{fault.kind}' was active on {node} from {start} to {end}"
     return None

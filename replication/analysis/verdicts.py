@@ -12,7 +12,7 @@ from replication.history import FaultRecord, Operation, OperationKind, Outcome
 
 WITNESSES_MAX = 5  # for each check
 _RULE_OF_THREE = 3
-_NOTHING = "there was nothing to judge"
+_NOTHING = "there was nothing to check"
 _WEAK_LEVELS = ("local", "one", "any")
 # Errors that do not indicate unavailability: the request was rejected for its content, or not sent.
 _SERVED_ALL_THE_SAME = ("Conflict", "InvalidRequest", "NothingRead")
@@ -38,7 +38,7 @@ class Check:
             doubts.append(_NOTHING)
         elif unserved_reason := view.once(unserved):
             doubts.append(unserved_reason)
-        doubts += [f"the run broke: {problem}" for problem in view.history.problems[:1]]
+        doubts += [f"the run failed: {problem}" for problem in view.history.problems[:1]]
         return _weigh(finding, doubts)
 
 
@@ -120,7 +120,7 @@ def acknowledged_by_side(view: View) -> dict[str, int]:
             nodes = [name for name in side if name in view.history.nodes]
             if nodes and not set(side).isdisjoint(view.columns.clients):
                 inside = _acknowledged_in(view, window) & view.columns.of(side)
-                name = f"fault {window.fault.number}, beside {', '.join(nodes)}"
+                name = f"fault {window.fault.number}, side of {', '.join(nodes)}"
                 counts[name] = int(np.count_nonzero(inside))
     return counts
 
@@ -167,7 +167,9 @@ def inconclusive(view: View) -> list[str]:
         elif not fault.effective:
             notes.append(f"{name} left no evidence that it took effect")
         elif counts[fault.number] == 0 and not _was_felt(view, fault):
-            notes.append(f"no operation was acknowledged during {name}: nothing shows its effect")
+            notes.append(
+                f"no operation was acknowledged during {name}, so its effect was not observed"
+            )
     return notes
 
 
@@ -181,7 +183,7 @@ def unserved(view: View) -> str | None:
     columns = view.columns
     acknowledged = int(np.count_nonzero(columns.measured & columns.ok))
     if not acknowledged:
-        return "no operation of the load was acknowledged"
+        return "no operation of the workload was acknowledged"
     failed = columns.measured & ~columns.ok
     for window in view.faults:
         failed &= (columns.intended > window.end_ns) | (columns.complete < window.start_ns)
@@ -190,8 +192,8 @@ def unserved(view: View) -> str | None:
     if unexplained <= acknowledged:
         return None
     return (
-        f"of the load {acknowledged:,} operations were acknowledged, and {unexplained:,} were not "
-        "outside any fault"
+        f"only {acknowledged:,} operations of the workload were acknowledged, and {unexplained:,} "
+        "failed while no fault was active"
     )
 
 
@@ -225,6 +227,6 @@ def _weigh(finding: Finding, doubts: Sequence[str]) -> Finding:
         # n is three times m (the rule of three, Hanley and Lippman-Hand 1983).
         one_in = judged // _RULE_OF_THREE
         finding.coverage.smallest = (
-            f"had one in {one_in:,} gone wrong, it would have shown with a chance of 95 %"
+            f"a violation rate of 1 in {one_in:,} would have been detected with 95 % probability"
         )
     return finding

@@ -122,13 +122,15 @@ class View:
     def _take_write(self, write: Operation) -> None:
         if write.write_id is None or write.write_id in self.writes:
             self.problems.append(
-                f"operation {write.index} repeats or lacks a write id: {write.write_id}"
+                f"operation {write.index} has a missing or duplicate write id: {write.write_id}"
             )
         else:
             self.writes[write.write_id] = write
 
     def _take_read(self, read: Operation) -> None:
-        assert read.complete_ns is not None, f"operation {read.index} is ok without an end"
+        assert read.complete_ns is not None, (
+            f"operation {read.index} is ok but has no completion time"
+        )
         for version in read.seen:
             known = self.first_seen_ns.get(version.write_id)
             if known is None or read.complete_ns < known:

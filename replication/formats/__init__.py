@@ -1,11 +1,11 @@
 """Import of other tools' histories for checking, and export of ours for their checkers.
 
-    file ──sources──▶ text ──reading──▶ records ──events, tables──▶ Calls ──meaning──▶ Calls
+    file ──sources──▶ text ──loader──▶ records ──events, tables──▶ Calls ──semantics──▶ Calls
     Calls ──analysis.objects──▶ Finding          (transactions ──analysis.transactions──▶ Finding)
     History ──export──▶ text
 
-Start with ``reading``, which detects the format. A record is either an event, that is the
+Start with ``loader``, which detects the format. A record is either an event, that is the
 invocation or completion of an operation (``events``), or a whole operation (``tables``).
-``meaning`` infers the semantics of an operation from its values, because tools use the same names
+``semantics`` infers the semantics of an operation from its values, because tools use the same names
 for different operations.
 """

@@ -81,12 +81,12 @@ def lacking(columns: Columns) -> str | None:
     """Return a message that names the missing required columns, or None."""
     missing = []
     if "operation" not in columns:
-        missing.append("what was done (op)")
+        missing.append("the operation (op)")
     if "start" not in columns:
-        missing.append("when it began (start)")
+        missing.append("the start time (start)")
     if "end" not in columns and "duration" not in columns:
-        missing.append("when it ended (end)")
-    return f"no column says {' and '.join(missing)}" if missing else None
+        missing.append("the end time (end)")
+    return f"no column for {' and '.join(missing)}" if missing else None
 
 
 def _named(place: int, name: str) -> _Named:

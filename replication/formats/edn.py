@@ -31,6 +31,14 @@ _DIGITS_MAX = 4_000  # Python limits int(); longer numbers stay strings, and rem
 _SCALARS_KEPT_MAX = 100_000
 
 
+class EdnError(ConfigError):
+    """Invalid EDN. ``reason`` is the message without its location."""
+
+    def __init__(self, location: str, reason: str) -> None:
+        super().__init__([f"{location}: {reason}"])
+        self.reason = reason
+
+
 class Reader:
     """Parses the EDN forms of a text in sequence.
 
@@ -93,11 +101,11 @@ class Reader:
             case "dropped":
                 forms += self._after_dropped(token, depth)
             case "close":
-                raise self._problem(token, f"{token['close']!r} closes nothing, expected a value")
+                raise self._problem(token, f"unmatched {token['close']!r}, expected a value")
             case "broken":
                 char = token["broken"]
-                message = "the text never ends" if char == '"' else f"{char!r} begins no EDN value"
-                raise self._problem(token, f"{message}, expected one")
+                message = "unterminated string" if char == '"' else f"unexpected character {char!r}"
+                raise self._problem(token, f"{message}, expected an EDN value")
 
     def _after_dropped(self, token: re.Match[str], depth: int) -> list[Any]:
         """Skip the forms that ``token`` discards; return any further forms parsed with them.
@@ -115,7 +123,7 @@ class Reader:
 
     def _collection(self, opening: re.Match[str], depth: int) -> Any:
         if depth > _DEPTH_MAX:
-            raise self._problem(opening, f"nested deeper than {_DEPTH_MAX}")
+            raise self._problem(opening, f"nested more than {_DEPTH_MAX} levels deep")
         forms: list[Any] = []
         for token in self._tokens:
             if token.lastgroup == "close":
@@ -133,7 +141,7 @@ class Reader:
 
     def _map(self, opening: re.Match[str], forms: list[Any]) -> dict[Any, Any]:
         if len(forms) % 2:
-            raise self._problem(opening, "a map with a key but no value for it")
+            raise self._problem(opening, "a map has a key without a value")
         try:
             return dict(zip(forms[::2], forms[1::2], strict=True))
         except TypeError:
@@ -152,14 +160,14 @@ class Reader:
             raise self._problem(closing, f"found {closing['close']!r}, expected {expected!r}")
 
     def _endless(self, token: re.Match[str]) -> ConfigError:
-        message = f"the file ends inside what begins here with {token[token.lastindex or 0]!r}"
+        message = f"unexpected end of file after this {token[token.lastindex or 0]!r}"
         return self._problem(token, message)
 
     def _problem(self, token: re.Match[str], words: str) -> ConfigError:
         at = token.start(token.lastindex or 0)
         line = self._text.count("\n", 0, at) + 1
         column = at - self._text.rfind("\n", 0, at)
-        return ConfigError([f"{self._place}:{line}: column {column}: {words}"])
+        return EdnError(f"{self._place}:{line}: column {column}", words)
 
 
 class _Scalars(dict[str, Any]):

@@ -66,10 +66,8 @@ def paired(records: Records, place: str, fields: Fields, *, recorders: int | Non
     pairing.take(records())
     clock = pairing.clock
     if clock.backwards and clock.missing is not None:
-        cause = "the lines run backwards in time"
-        raise ConfigError(
-            [f"{place}:{clock.backwards}: {cause}, and line {clock.missing} has no time to sort it"]
-        )
+        cause = f"the timestamp decreases, and line {clock.missing} has no timestamp to sort by"
+        raise ConfigError([f"{place}:{clock.backwards}: {cause}"])
     if clock.backwards:
         if pairing.problems or pairing.runs_back:
             clock = Clock()
@@ -164,11 +162,11 @@ class _Pairing:
         fields = self._fields
         pending = self._under_way.get(whose)
         if pending is not None:
-            subject = "somebody" if process is None else f"process {process}"
+            subject = "a client" if process is None else f"process {process}"
             self._problem(
                 line,
-                f"{subject} invokes again, expected the end of what it invoked in line "
-                f"{self._calls[pending].line}",
+                f"{subject} invokes an operation, expected the completion of its invocation in "
+                f"line {self._calls[pending].line}",
             )
         self._under_way[whose] = len(self._calls)
         self._begins.append(at)
@@ -191,8 +189,8 @@ class _Pairing:
     ) -> None:
         index = self._under_way.pop(whose, None)
         if index is None:
-            subject = f"process {whose}" if isinstance(whose, str) else "somebody"
-            self._problem(line, f"{subject} completes {name}, expected an invoke of it before")
+            subject = f"process {whose}" if isinstance(whose, str) else "a client"
+            self._problem(line, f"{subject} completes {name}, expected an invocation first")
             return
         call = self._calls[index]
         call.end_line, self._ends[index] = line, at
@@ -217,17 +215,18 @@ class _Pairing:
             if call.complete_ns is not None and end is not None:
                 call.complete_ns = rank[end]
         self._notes.append(
-            f"the lines run backwards in time (line {self.clock.backwards}): the times count"
+            f"timestamps decrease at line {self.clock.backwards}, so events are ordered by "
+            "timestamp"
         )
 
     def result(self, *, untimed: bool) -> Calls:
         if self.problems:
             raise ConfigError(self.problems)
         if not self._calls:
-            raise ConfigError([f"{self._place}: no operation of any client, expected events"])
+            raise ConfigError([f"{self._place}: no client operations found, expected events"])
         if self._nemesis:
-            self._notes.append(f"{plural(self._nemesis, 'event')} of the nemesis left out")
+            self._notes.append(f"{plural(self._nemesis, 'nemesis event')} ignored")
         if untimed and self.clock.missing is not None:
             subject = f"line {self.clock.missing} has" if self.clock.known else "the events have"
-            self._notes.append(f"{subject} no time: the order of the lines counts")
+            self._notes.append(f"{subject} no timestamp, so events are ordered by line")
         return Calls(self._calls, self._notes)

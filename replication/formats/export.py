@@ -31,7 +31,7 @@ def export(history: History, form: str) -> str:
         raise ConfigError(
             [
                 f"operation {siblings[0].index} and {len(siblings) - 1} more read several values "
-                "at once, and no register does: other checkers have no word for siblings"
+                "at once (siblings), which other checkers cannot represent"
             ]
         )
     return FORMATS[form](history)
@@ -123,7 +123,9 @@ def _porcupine(history: History) -> str:
     for record in _records(history):
         if record["f"] in ("cas", "add"):
             unsupported = "compare-and-set" if record["f"] == "cas" else "counters and sets"
-            raise ConfigError([f"Porcupine's key-value log has no {unsupported}: take edn"])
+            raise ConfigError(
+                [f"Porcupine's key-value log does not support {unsupported}; export as edn"]
+            )
         key, value = record["value"]
         invokes_read = record["f"] == "read" and record["type"] == "invoke"
         event = {

@@ -77,7 +77,7 @@ class Loaded:
         except (msgspec.MsgspecError, ValueError, OverflowError) as error:
             raise _problem(f"{place}:{self._line}", error) from None
         if not self._tally:
-            raise ConfigError([f"{place}: no operation, expected lines of type operation"])
+            raise ConfigError([f"{place}: no operations found, expected lines of type operation"])
         self.columns.value = _numbered(self.columns.value)
 
     def _rows(self, lines: Iterable[bytes]) -> Iterator[tuple[int, int, bool, int, int]]:
@@ -93,7 +93,7 @@ class Loaded:
                 if outcome is not Outcome.OK:
                     continue
                 if end_ns is None:
-                    raise ValueError("a read that is ok without complete_ns, expected one")
+                    raise ValueError("a read with outcome ok has no complete_ns")
                 if len(line.seen) > 1:
                     self.apart.add(line.key)
                     continue
@@ -101,11 +101,11 @@ class Loaded:
                 yield keys[line.key], seen, False, line.invoke_ns, end_ns
             elif line.update is not None:
                 raise ValueError(
-                    "an update that the store merges, which no register does: check its run, or "
-                    "what `replication export` makes of it"
+                    "a merged update cannot be checked as a register; check the whole run, or the "
+                    "output of `replication export`"
                 )
             elif line.write_id is None:
-                raise ValueError(f"a {kind} without write_id, expected one")
+                raise ValueError(f"a {kind} has no write_id")
             elif kind is OperationKind.COMPARE_AND_SET:
                 self.apart.add(line.key)
             else:

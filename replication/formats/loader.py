@@ -30,8 +30,8 @@ from replication.formats.sources import find_source
 from replication.formats.transactions import find_transactions, judge_isolation
 
 EXPECTED = (
-    "expected a history: our JSON Lines, EDN or a log of Jepsen, JSON events, or a table with a "
-    "line for each operation"
+    "expected a history: this tool's JSON Lines, EDN, a Jepsen log, JSON events, or a table with "
+    "one row per operation"
 )
 ISOLATION = tuple(level.option for level in ISOLATION_LEVELS)
 _START_CHARACTERS = 4_096
@@ -76,7 +76,7 @@ def parse_history(text: str, place: str) -> Calls:
         else:
             history = _from_events(from_json, place, JSON)
         if json_text.is_one_line(text):
-            history.notes.append("the file is one line: what is called a line is an event")
+            history.notes.append("the file is a single line, so line numbers refer to events")
         return history
     if start[0] in "{[(#;" and (start[0] != "#" or tables.find_header(text) is None):
         return _from_edn(text, place)
@@ -86,7 +86,7 @@ def parse_history(text: str, place: str) -> Calls:
     if tables.find_header(text) is not None:
         return understand(tables.read_csv(text, place), place)
     if len(re.findall(r"[,;\t|]", first_line[0])) > 2:
-        message = "the first line has to name the columns, such as client,op,key,value,start,end"
+        message = "the first line must name the columns, such as client,op,key,value,start,end"
         raise ConfigError([f"{place}:1: {message}"])
     raise ConfigError([f"{place}:1: column 1: found {first_line[0][:40]!r}, {EXPECTED}"])
 
@@ -140,9 +140,11 @@ def judge_file(
         ours = is_our_own(stream.read(_START_CHARACTERS))
     if ours:
         if model not in (None, "register", "cas-register") or initial is not None:
-            raise ConfigError([f"{source.place} is our own: it is a register of unknown beginning"])
+            message = "is a native history of registers: omit --model and --initial"
+            raise ConfigError([f"{source.place} {message}"])
         if level not in (None, LINEARIZABLE):
-            raise ConfigError([f"{source.place} is our own: check its run for weaker levels"])
+            message = "is a native history: for weaker levels, check its run instead of the file"
+            raise ConfigError([f"{source.place} {message}"])
         # Imported lazily: histories of other tools don't need the checkers for our own runs.
         from replication.formats.json_lines import judge_lines
 
@@ -196,7 +198,7 @@ def _known_level(name: str, levels: Sequence[str]) -> str:
     if name not in levels:
         kind = "transactions" if levels is ISOLATION else "single operations"
         raise ConfigError(
-            [f"--level {name} is not for {kind}, expected one of {', '.join(levels)}"]
+            [f"--level {name} does not apply to {kind}, expected one of {', '.join(levels)}"]
         )
     return name
 
@@ -213,16 +215,18 @@ def _begun_with(history: Calls, initial: str | None) -> object:
             key, value = next(iter(inferred.items()))
             of = "" if key is None else f" from {in_words(key)}"
             history.notes.append(
-                f"{in_words(value)} was read{of} before anything was written: if it was there "
-                f"before the log began, add --initial {UNKNOWN_START}"
+                f"{in_words(value)} was read{of} before anything was written: if it is the initial "
+                f"value, add --initial {UNKNOWN_START}"
             )
         return None
     values = {*inferred.values()}
     if len(values) == 1:
         message = f"{in_words(next(iter(values)))} was read before anything was written"
-        history.notes.append(f"{message}: it was taken for the initial value")
+        history.notes.append(f"{message}, so it is assumed to be the initial value")
         return next(iter(values))
-    history.notes.append(f"{len(inferred):,} keys are taken to have held what was first read")
+    history.notes.append(
+        f"the first value read is assumed to be initial for {len(inferred):,} keys"
+    )
     return dict(inferred)
 
 

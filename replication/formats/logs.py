@@ -5,7 +5,7 @@ from collections.abc import Iterator
 from typing import Any
 
 from replication.errors import ConfigError
-from replication.formats.edn import Reader
+from replication.formats.edn import EdnError, Reader
 
 _OPERATION = (
     r"(?P<process>:?[^\s:]+)\s+:(?P<type>invoke|ok|fail|info)\s+:(?P<f>[\w-]+)"
@@ -51,6 +51,5 @@ def _value(text: str, place: str, column: int) -> Any:
         return None
     try:
         return Reader(text, place).first()
-    except ConfigError as error:
-        message = error.problems[0].split(": column ", 1)[-1].partition(": ")[2]
-        raise ConfigError([f"{place}: column {column + 1}: {message}"]) from None
+    except EdnError as error:
+        raise ConfigError([f"{place}: column {column + 1}: {error.reason}"]) from None

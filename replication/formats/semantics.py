@@ -59,8 +59,8 @@ def understand(found: Calls, place: str, *, refusals: bool = False) -> Calls:
     elif _are_pairs(calls):
         if all(_is_argument(call.name, call.argument) for call in calls):
             found.notes.append(
-                "every value is a pair, and no read tells what of: they were taken for keys with "
-                "their values (jepsen.independent)"
+                "every value is a pair and no read disambiguates them, so they are treated as "
+                "[key value] (jepsen.independent)"
             )
         alone = not all(call.outcome is not Outcome.OK or _has_key(call) for call in calls)
         for call in calls:

@@ -36,7 +36,7 @@ class Source:
             with self.opened() as stream:
                 yield stream
         except (EOFError, zlib.error, gzip.BadGzipFile) as error:
-            raise ConfigError([f"{self.place}: damaged or cut off: {error}"]) from None
+            raise ConfigError([f"{self.place}: corrupt or truncated: {error}"]) from None
         except OSError as error:
             raise ConfigError([f"{self.place}: {error.strerror or error}"]) from None
 
@@ -50,14 +50,16 @@ class Source:
         for magic, description in _BINARY:
             if content.startswith(magic):
                 raise ConfigError(
-                    [f"{self.place} is {description}, expected text: history.edn for example"]
+                    [f"{self.place} is {description}, expected a text file such as history.edn"]
                 )
         encoding = next((name for bom, name in _BOMS if content.startswith(bom)), "utf-8")
         try:
             return content.decode(encoding)
         except UnicodeDecodeError as error:
             line = content.count(b"\n", 0, error.start) + 1
-            message = f"byte {error.start} is not {encoding.removesuffix('-sig')}, save it as UTF-8"
+            message = (
+                f"byte {error.start} is not {encoding.removesuffix('-sig')}; save the file as UTF-8"
+            )
             raise ConfigError([f"{self.place}:{line}: {message}"]) from None
 
 

@@ -63,7 +63,7 @@ def read_csv(text: str, place: str) -> Calls:
     Raises ConfigError with the line and the expected input.
     """
     detected = find_header(text)
-    assert detected is not None, "the form was told by its header"
+    assert detected is not None, "the format was detected by its header"
     header, separator = detected
     reader = csv.reader(StringIO(text, newline=""), delimiter=separator, skipinitialspace=True)
 
@@ -173,7 +173,7 @@ class _Table:
         if self._problems:
             raise ConfigError(self._problems)
         if not calls:
-            raise ConfigError([f"{self._place}: no operation below the names of the columns"])
+            raise ConfigError([f"{self._place}: no operations found below the header row"])
         notes = []
         answers = {
             id(read): answer for read, answer in self._doubtful if answer.result in self._written
@@ -187,11 +187,11 @@ class _Table:
                 call.invoke_ns = rank[call.invoke_ns]
                 call.complete_ns = None if call.complete_ns is None else rank[call.complete_ns]
         if self._columns.unused:
-            notes.append(f"columns that were not used: {listed(self._columns.unused)}")
+            notes.append(f"ignored columns: {listed(self._columns.unused)}")
         if self._doubts:
             notes.append(
-                f"{plural(self._doubts, 'write')} without success may have happened all the same: "
-                "write fail where it surely did not"
+                f"{plural(self._doubts, 'write')} with an unknown outcome may have taken effect; "
+                "use the outcome fail for a definite failure"
             )
         return Calls(calls, notes)
 
@@ -213,7 +213,7 @@ class _Table:
         if name in ("read", "dequeue"):
             argument, result = None, argument if result is None else result
         elif name not in _WITHOUT_VALUE and "value" not in self._columns:
-            raise ValueError(f"no column says what the {name} was of (value)")
+            raise ValueError(f"no column for the argument of the {name} (value)")
         elif name == "cas" and "expected" in self._columns:
             argument = [self._cell_of("expected", row), argument]
             if outcome is Outcome.OK and result is False:
@@ -268,17 +268,17 @@ class _Table:
         """Return start and end; the end is None if the operation did not complete."""
         begin, end, duration = (self._time(role, row) for role in ("start", "end", "duration"))
         if begin is None:
-            raise ValueError("it has no time at which it began")
+            raise ValueError("the operation has no start time")
         if end is None and duration is not None:
             units = self._columns.units_ns
             if "duration" not in units or ("start" not in units and self._kind == "number"):
                 raise ValueError(
-                    "start and duration may be in different units: name them, as start_ms and "
-                    "duration_ms, or write the end"
+                    "start and duration may be in different units: put units in the column names "
+                    "(start_ms, duration_ms), or add an end column"
                 )
             end = begin + duration
         if end is not None and end < begin:
-            raise ValueError("it ended before it began")
+            raise ValueError("the end time is before the start time")
         return begin, end
 
     def _time(self, role: str, row: Sequence[Any]) -> Any:
@@ -289,7 +289,7 @@ class _Table:
         if role != "duration":
             if self._kind not in ("", kind):
                 raise ValueError(
-                    f"the time is a {kind}, others are a {self._kind}: write all alike"
+                    f"the time is a {kind}, but others are a {self._kind}; use one format"
                 )
             self._kind = kind
         return at * self._columns.units_ns.get(role, 1) if kind == "number" else at

@@ -34,7 +34,7 @@ def moment(text: str) -> tuple[Time, str]:
         return (int(text) if text.isdecimal() else float(text)), "number"
     match = _ISO.fullmatch(text)
     if match is None:
-        raise ValueError(f"{text[:40]!r} is no time that can be read one way only, {EXPECTED}")
+        raise ValueError(f"{text[:40]!r} is an invalid or ambiguous timestamp, {EXPECTED}")
     day, clock, fraction, zone = match.groups()
     offset = "+00:00" if zone is None or zone.isalpha() else zone
     since_epoch = datetime.fromisoformat(f"{day}T{clock}{offset}") - datetime(
@@ -81,7 +81,7 @@ class Clock:
                 raise ConfigError([f"{place}:{line}: {error}"]) from None
         if kind != self._kind:
             if self._kind:
-                message = f"the time is a {kind}, and before it was a {self._kind}: write all alike"
+                message = f"the time is a {kind}, but others are a {self._kind}; use one format"
                 raise ConfigError([f"{place}:{line}: {message}"])
             self._kind = kind
         if at < self._last:

@@ -118,7 +118,7 @@ def quick_transactions(text: str, place: str) -> Transactions | None:
     finally:
         if gc_enabled:
             gc.enable()
-    notes = [f"{plural(pairing.nemesis, 'event')} of the nemesis left out"]
+    notes = [f"{plural(pairing.nemesis, 'nemesis event')} ignored"]
     return (
         Transactions(transactions, notes[: pairing.nemesis]) if _are_alike(transactions) else None
     )

@@ -66,8 +66,8 @@ def keep_ladder(findings: Mapping[str, Finding]) -> None:
             if broken is not None and finding.verdict is Verdict.VALID:
                 finding.verdict = Verdict.UNKNOWN
                 finding.reason = (
-                    "an order explains every read, but not one in which this store replaces "
-                    f"values: see {broken.title!r}"
+                    "a valid order exists, but it contradicts how this store resolves conflicts: "
+                    f"see {broken.title!r}"
                 )
                 finding.coverage.notes.append(finding.reason)
         broken = next((result for result in results if result.verdict is Verdict.VIOLATED), broken)

@@ -56,7 +56,7 @@ def _finding(
     """Return the finding; ``wrong`` has each violating transaction's first read and its result."""
     witnesses = [
         Witness(
-            f"{read.client} looked at {phrases.moment(view, read.invoke_ns)} and found {text}.",
+            f"{read.client} read at {phrases.moment(view, read.invoke_ns)} and found {text}.",
             read.key,
             [read.index],
             read.invoke_ns,
@@ -80,8 +80,8 @@ def _money(view: View) -> Finding:
     expected = len(view.by_key) * BALANCE
     snapshots = looks(view, len(view.by_key))
     sums = [(reads[0], sum(balance(live(read.seen)) for read in reads)) for reads in snapshots]
-    wrong = [(read, f"{total:,} in all accounts") for read, total in sums if total != expected]
-    summary = f"{len(wrong):,} of {plural(len(sums), 'sum')} of all accounts were not {expected:,}"
+    wrong = [(read, f"a total balance of {total:,}") for read, total in sums if total != expected]
+    summary = f"{len(wrong):,} of {plural(len(sums), 'read')} found a total other than {expected:,}"
     finding = _finding(view, MONEY, summary, len(sums), wrong)
     finding.counts = {"wrong_sums": len(wrong)}
     accounts = at_end(view).values()
@@ -91,7 +91,7 @@ def _money(view: View) -> Finding:
         finding.verdict = Verdict.VIOLATED if wrong else Verdict.UNKNOWN
         return finding
     left = finding.counts["left"] = sum(balance(values or ()) for values in accounts)
-    finding.summary = f"{left:,} of {expected:,} are there at the end; {summary}"
+    finding.summary = f"the final total is {left:,} of {expected:,}; {summary}"
     if left != expected:
         finding.verdict = Verdict.VIOLATED
         finding.violations += 1
@@ -101,8 +101,10 @@ def _money(view: View) -> Finding:
 def _orders(view: View) -> Finding:
     pairs = looks(view, 2)
     halves = [pair[0] for pair in pairs if not _is_whole(view, pair)]
-    wrong = [(read, "an order without its items, or with those of another") for read in halves]
-    summary = f"{len(wrong):,} of {plural(len(pairs), 'look')} found half an order"
+    wrong = [
+        (read, "an order with missing items, or with another order's items") for read in halves
+    ]
+    summary = f"{len(wrong):,} of {plural(len(pairs), 'read')} found an incomplete order"
     return _finding(view, ORDERS, summary, len(pairs), wrong)
 
 
@@ -123,7 +125,7 @@ def _on_call(view: View) -> Finding:
         for pair in pairs
         if not any(is_on_call(live(read.seen)) for read in pair)
     ]
-    summary = f"{len(wrong):,} of {plural(len(pairs), 'look')} found nobody on call"
+    summary = f"{len(wrong):,} of {plural(len(pairs), 'read')} found no doctor on call"
     return _finding(view, ON_CALL, summary, len(pairs), wrong)
 
 
@@ -133,24 +135,24 @@ def _of(kind: str) -> Callable[[View], bool]:
 
 MONEY = Check(
     "money",
-    "Money kept",
-    "sums of all accounts that differ from what there was at first",
-    "Jepsen's workload bank (jepsen.tests.bank)",
+    "Total balance preserved",
+    "reads of all accounts whose total differs from the initial total",
+    "Jepsen's bank workload (jepsen.tests.bank)",
     _money,
     _of("transfers"),
 )
 ORDERS = Check(
     "orders",
-    "Orders whole",
-    "orders whose items are missing, or those of another order",
+    "Orders complete",
+    "orders with missing items, or with another order's items",
     "read atomicity: Bailis et al., RAMP (SIGMOD 2014)",
     _orders,
     _of("orders"),
 )
 ON_CALL = Check(
     "on-call",
-    "Somebody on call",
-    "two doctors who are both off, although each left only while the other stayed",
+    "Doctor on call",
+    "two doctors who both went off call, each after reading that the other was on call",
     "write skew: Berenson et al., A Critique of ANSI SQL Isolation Levels (SIGMOD 1995), A5B",
     _on_call,
     _of("on-call"),

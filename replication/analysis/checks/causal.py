@@ -212,7 +212,7 @@ def look(view: View) -> Finding:
     if finding.verdict is Verdict.VIOLATED:
         per_node = _judge(view, _client_beside_node)
         if per_node.verdict is not Verdict.VIOLATED:
-            finding.coverage.notes.append("only clients that went from node to node missed a write")
+            finding.coverage.notes.append("only clients that switched nodes missed a write")
             return finding
         finding = per_node
     finding.promised = True
@@ -239,7 +239,7 @@ def _judge(view: View, session_of: Callable[[Operation], Hashable]) -> Finding:
     cycle = None if order.too_large else order.close()
     if order.too_large:
         verdict = Verdict.UNKNOWN
-        summary = "too many operations of too many clients at once to compare all with all"
+        summary = "too many operations and concurrent clients to compute the causal order"
         witnesses = []
     elif cycle is not None:
         verdict, judged = Verdict.VIOLATED, None
@@ -351,7 +351,7 @@ def _lacks(judges: Lineage, order: Order, read: int, write: int) -> bool:
 
 def _circular(view: View, circle: list[Operation]) -> Witness:
     steps = "; ".join(phrases.told(view, operation) for operation in circle)
-    text = f"Each of these comes before the next, and the last before the first: {steps}."
+    text = f"These operations form a cycle, in which each must precede the next: {steps}."
     return phrases.witness(text, circle, circle[0], circle[0].invoke_ns)
 
 

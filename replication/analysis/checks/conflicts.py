@@ -15,7 +15,7 @@ that had seen it replaced it. Which writes can vanish depends on the store's gua
   can vanish, and there is nothing to count.
 
 Stores that keep siblings guarantee that nothing vanishes. So do stores with a total order, if every
-write is a compare-and-set. ``analysis.losses`` classifies vanished writes as lost writes, lost
+write is a compare-and-set. ``metrics.losses`` classifies vanished writes as lost writes, lost
 updates or discarded by last-write-wins.
 
 A delete counts like a put, except that it succeeded if the key ends empty or its tombstone was
@@ -52,7 +52,7 @@ def look(view: View) -> Finding:
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if gone else Verdict.VALID,
-        f"{len(gone):,} of {plural(acknowledged, 'acknowledged write')} vanished",
+        f"{len(gone):,} of {plural(acknowledged, 'acknowledged write')} lost in conflicts",
         coverage(view, reads=False, judged=acknowledged),
         [_witness(view, write) for write in gone[:WITNESSES_MAX]],
         len(gone),
@@ -67,7 +67,7 @@ def look(view: View) -> Finding:
     )
     if not gone and (view.history.interrupted or not looked_at_all):
         finding.verdict = Verdict.UNKNOWN
-        finding.reason = "not every key was read at the end: what is left of the others is unknown"
+        finding.reason = "some keys were not read at the end, so their final values are unknown"
         finding.coverage.notes.append(finding.reason)
     return finding
 
@@ -229,23 +229,23 @@ def _successors(view: View) -> dict[str | None, str | None]:
 
 def _why(view: View, write: Operation, winner: str | None) -> str:
     if winner is None:
-        return "the key is empty, and no write or delete that had read it explains that"
+        return "the key is empty, and no write or delete that had read it replaced it"
     if winner in write.based_on:
-        return f"{winner}, which it had read, can be read again"
+        return f"{winner}, which it had read, reappeared"
     dropped = write.write_id in view.once(episodes).dropped
-    how = "dropped by last-write-wins for" if dropped else "gone, and in its place is"
+    how = "discarded by last-write-wins for" if dropped else "replaced by"
     other = view.writes.get(winner)
     if other is None:
         return f"{how} {winner}, which had not read it"
     if other.invoke_ns > end_ns(write):
         after = phrases.duration_ns(other.invoke_ns - end_ns(write))
-        when = f"it began {after} after the acknowledgement"
+        when = f"that write began {after} after the acknowledgement"
     elif end_ns(other) < write.invoke_ns:
         before = phrases.duration_ns(write.invoke_ns - end_ns(other))
-        when = f"it had even ended {before} before this write began, so clocks disagreed"
+        when = f"that write ended {before} before this one began, so the clocks were skewed"
     else:
-        when = "both were under way at once"
-    return f"{how} {winner} of {other.client}, which had not read it; {when}"
+        when = "the two writes were concurrent"
+    return f"{how} {winner} from {other.client}, which had not read it; {when}"
 
 
 def _witness(view: View, write: Operation) -> Witness:
@@ -253,15 +253,15 @@ def _witness(view: View, write: Operation) -> Witness:
     winner = view.writes.get(loss.winner or "")
     text = (
         f"{phrases.made(view, write)} of {write.key} was "
-        f"{phrases.effect(view, write)} and vanished: {loss.why}."
+        f"{phrases.effect(view, write)} and then lost: {loss.why}."
     )
     return phrases.witness(text, [write, winner] if winner else [write], write)
 
 
 CHECK = Check(
     "conflicts",
-    "Concurrent writes kept",
-    "acknowledged writes that were replaced by one that had not seen them",
+    "Concurrent writes preserved",
+    "acknowledged writes that were replaced by a write that had not seen them",
     "DeCandia et al. 2007 (Dynamo) §4.4; Almeida et al. 2014 (dotted version vectors)",
     look,
     can_vanish,

@@ -63,11 +63,11 @@ def look(view: View) -> Finding:
         finding.verdict = Verdict.VALID
         first = "when first compared, " if convergence.converged_ns == samples[0].time_ns else ""
         finding.summary = (
-            f"{plural(convergence.keys, 'key')} equal on all owners {first}"
+            f"{plural(convergence.keys, 'key')} equal on all replicas {first}"
             f"{phrases.duration_ns(convergence.after_heal_ns)} after healing"
         )
     elif last.unreachable:
-        finding.summary = f"{phrases.listed(last.unreachable)} could not be asked at the end"
+        finding.summary = f"{phrases.listed(last.unreachable)} did not respond at the end"
     else:
         watched_ns, needed_ns = last.time_ns - view.history.heal_ns, _transfer_ns(view)
         finding.summary = (
@@ -76,8 +76,8 @@ def look(view: View) -> Finding:
         )
         if watched_ns < needed_ns:
             finding.coverage.notes.append(
-                f"at {view.history.promises.bytes_per_s:,} bytes per second all data takes "
-                f"{phrases.duration_ns(needed_ns)}: it may have been on its way"
+                f"transferring all data at {view.history.promises.bytes_per_s:,} bytes per second "
+                f"takes {phrases.duration_ns(needed_ns)}, so it may still have been in transit"
             )
             return finding
         finding.verdict = Verdict.VIOLATED
@@ -108,7 +108,7 @@ def _witness(view: View, key: str, at_ns: int) -> Witness:
         + (phrases.versions(view, replica.versions) if replica.versions else "nothing")
         for replica in sorted(view.held.get(key, []), key=lambda replica: replica.node)
     ]
-    description = "; ".join(contents) or "what they held is not recorded"
+    description = "; ".join(contents) or "their contents were not recorded"
     when = phrases.moment(view, at_ns)
     text = f"The replicas of {key} differed at {when}. At the end {description}."
     return Witness(text, key, [], at_ns)
@@ -116,7 +116,7 @@ def _witness(view: View, key: str, at_ns: int) -> Witness:
 
 CHECK = Check(
     "convergence",
-    "Replicas equal after healing",
+    "Converged after healing",
     "keys whose replicas still differ at the end",
     "Terry et al. 1995 (Bayou): eventual consistency; Raft §5.3",
     look,

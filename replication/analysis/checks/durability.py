@@ -16,7 +16,7 @@ first read; if it was never read, it may have replaced w at any time.
 
 A write is also lost if a node dropped it from its log because a later leader did not have it
 (``dropped``), even if the key was written again: readers in between did not find it.
-``analysis.rollbacks`` proves the same from client operations alone.
+``metrics.rollbacks`` proves the same from client operations alone.
 
 **A failed write became visible.** A definite error means that the write never takes effect
 (``replication/errors.py``). It is a violation if the write is read, or a replica has it.
@@ -44,7 +44,7 @@ from replication.analysis.verdicts import WITNESSES_MAX, Check, coverage, promis
 from replication.analysis.view import View, ended
 from replication.history import NodeEvent, Operation, OperationKind, Outcome, SeenVersion
 
-_ROLLED_BACK = " A later leader lacked this write, or an earlier write of the same leader."
+_ROLLED_BACK = " A later leader lacked this write, or an earlier one from the same leader."
 
 
 def dropped_writes(view: View, event: NodeEvent) -> list[Operation]:
@@ -98,11 +98,11 @@ def look(view: View) -> Finding:
     else:
         verdict = Verdict.VALID
     if not fate.acknowledged:
-        reason = "no write was acknowledged: nothing can have been lost"
+        reason = "no write was acknowledged, so none can have been lost"
     elif fate.keys_not_looked_at:
         reason = (
-            f"{phrases.listed(fate.keys_not_looked_at)} could not be read at the end: whether "
-            "acknowledged writes survived there is unknown"
+            f"{phrases.listed(fate.keys_not_looked_at)} could not be read at the end, so it is "
+            "unknown whether acknowledged writes survived"
         )
     covered.notes += [reason] if reason else []
     lost_deletes = sum(write.kind is OperationKind.DELETE for write, _ in fate.lost)
@@ -253,11 +253,11 @@ def _summary(fate: _Fate) -> str:
     parts = [
         f"{len(fate.lost):,} of {plural(fate.acknowledged, 'acknowledged write')} lost",
         f"{plural(len(fate.visible), 'failed write')} became visible",
-        f"{fate.took_effect:,} of {plural(fate.unknown, 'unknown write')} seen to take effect",
+        f"{fate.took_effect:,} of {plural(fate.unknown, 'indefinite write')} seen to take effect",
     ]
     for amount, what, many in (
-        (len(fate.resurrected), "deleted version came back", "deleted versions came back"),
-        (len(fate.nowhere), "version came from nowhere", "versions came from nowhere"),
+        (len(fate.resurrected), "deleted version reappeared", "deleted versions reappeared"),
+        (len(fate.nowhere), "version that no client wrote", "versions that no client wrote"),
         (len(fate.duplicated), "write took effect twice", "writes took effect twice"),
     ):
         if amount:
@@ -315,8 +315,8 @@ def _left(view: View, write: Operation, finals: list[SeenVersion] | None) -> str
         return ": the key ends empty, and no delete explains that"
     verb = "was" if len(finals) == 1 else "were"
     return (
-        f": the key ends with {phrases.versions(view, finals)}, which {verb} there "
-        f"before {write.client} began to write at {phrases.moment(view, write.invoke_ns)}"
+        f": the key ends with {phrases.versions(view, finals)}, which {verb} written "
+        f"before {write.client} began this write at {phrases.moment(view, write.invoke_ns)}"
     )
 
 
@@ -326,8 +326,8 @@ def _truncated(view: View, write: Operation) -> str:
         if write.write_id in event.fields.get("write_ids", ()):
             at = phrases.moment(view, event.time_ns)
             known = [entry.get("write_id") for entry in event.fields.get("acknowledged", ())]
-            how = "having acknowledged" if write.write_id in known else "never having committed"
-            return f" {event.node} dropped it from its log at {at}, {how} it."
+            how = "after acknowledging" if write.write_id in known else "without having committed"
+            return f" {event.node} truncated it from its log at {at}, {how} it."
     return ""
 
 
@@ -344,7 +344,7 @@ def _visible(view: View, write: Operation) -> Witness:
     ]
     text = (
         f"{phrases.write(view, write.write_id)} of {write.key} had failed with "
-        f"{write.error or 'an error'}, which rules out that it ever takes effect, but "
+        f"{write.error or 'an error'}, so it must never take effect, but "
         f"{phrases.listed(holders)} still held it at the end."
     )
     return phrases.witness(text, [write], write)

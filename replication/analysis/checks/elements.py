@@ -247,8 +247,8 @@ def _look(view: View) -> Finding:
         ELEMENTS.title,
         Verdict.VIOLATED if violations else Verdict.VALID,
         f"{counts['lost']:,} of {plural(counts['acknowledged'], 'acknowledged element')} lost, "
-        f"{counts['stale']:,} stale for a while, {counts['never_read']:,} never read, "
-        f"{counts['duplicated']:,} duplicated, {counts['unexpected']:,} from nowhere",
+        f"{counts['stale']:,} temporarily stale, {counts['never_read']:,} never read, "
+        f"{counts['duplicated']:,} duplicated, {counts['unexpected']:,} unexpected",
         coverage(view, reads=True, judged=counts["acknowledged"] - counts["never_read"]),
         sorted(witnesses, key=lambda witness: witness.at_ns or 0)[:WITNESSES_MAX],
         violations,
@@ -262,22 +262,22 @@ def _witnesses(view: View, key: str, found: Elements) -> Iterator[Witness]:
         known = "read before"
         if addition.complete_ns is not None:
             known = f"acknowledged at {phrases.moment(view, addition.complete_ns)}"
-        what = f"lacked {addition.element}, which had been {known}, and no later read showed it"
+        what = f"lacked {addition.element}, which had been {known}, and no later read returned it"
         yield _told(view, key, look, what, addition.operation)
     for element, look in found.duplicated[:WITNESSES_MAX]:
-        yield _told(view, key, look, f"showed {element} more than once")
+        yield _told(view, key, look, f"returned {element} more than once")
     for element, look in found.unexpected[:WITNESSES_MAX]:
-        what = f"showed {element}, which was never added, or whose addition failed"
+        what = f"returned {element}, which was never added, or whose addition failed"
         yield _told(view, key, look, what)
     for before, after in found.reordered[:WITNESSES_MAX]:
-        what = "showed elements in another order than the read before it"
+        what = "returned elements in a different order than the previous read"
         yield _told(view, key, after, what, before.operation)
 
 
 def _told(view: View, key: str, look: Look, what: str, *others: int) -> Witness:
     read = view.by_index[look.operation]
     begun = phrases.moment(view, look.invoke_ns)
-    text = f"{read.client}'s read of {key}{phrases.served(read)}, begun at {begun}, {what}."
+    text = f"{read.client}'s read of {key}{phrases.served(read)}, invoked at {begun}, {what}."
     return Witness(text, key, [*others, look.operation], look.invoke_ns)
 
 
@@ -306,8 +306,8 @@ def _look_at_counters(view: View) -> Finding:
                 view,
                 key,
                 look,
-                f"showed {look.number:,}, although {lower:,} had been acknowledged when it began "
-                f"and {upper:,} begun when it ended",
+                f"returned {look.number:,}, although {lower:,} increments were acknowledged before "
+                f"it began and {upper:,} were invoked before it ended",
             )
             for key, look, lower, upper in violations[:WITNESSES_MAX]
         ],
@@ -348,17 +348,17 @@ def _final_count(view: View, key: str) -> int | None:
 
 ELEMENTS = Check(
     "elements",
-    "Elements kept",
+    "Elements preserved",
     "elements of sets and lists that were lost, duplicated, reordered, or never added",
-    "Jepsen's checker set-full (jepsen.checker)",
+    "Jepsen's set-full checker (jepsen.checker)",
     _look,
     applies,
 )
 COUNTER = Check(
     "counter",
     "Counter within bounds",
-    "counters that show less than was acknowledged, or more than was started",
-    "Jepsen's checker counter (jepsen.checker)",
+    "counter reads below the acknowledged increments, or above the invoked ones",
+    "Jepsen's counter checker (jepsen.checker)",
     _look_at_counters,
     counts,
 )

@@ -56,7 +56,7 @@ def look(view: View) -> Finding:
         counts={"missed": len(missed)},
     )
     if not judged and not promises.one_order:
-        finding.coverage.notes.append("no read asked enough replicas to be bound to meet a write")
+        finding.coverage.notes.append("no read quorum was large enough to overlap a write quorum")
     return finding
 
 
@@ -165,7 +165,7 @@ def _witness(view: View, read: Operation, write: Operation) -> Witness:
         n, r, w = view.history.promises.n, _claimed(view, read), _claimed(view, write)
         if _in_one_region(view, read, write):
             n = view.history.promises.n_per_region
-        why += f"; R={r} and W={w} of N={n} replicas were claimed, so one of them had both"
+        why += f"; with R={r} and W={w} of N={n} replicas, the quorums must overlap"
     return phrases.missed(view, read, why, [write])
 
 

@@ -440,7 +440,7 @@ def endings(view: View) -> Iterator[tuple[str, str | None, tuple[int, int | None
             resolution = "purged, since only deletes were left"
             ended_ns = max(purged[write_id] for write_id in deletes)
         else:
-            resolution = "gone, no node told why"
+            resolution = "gone, no reason reported"
             seen_ns = [view.first_seen_ns.get(write_id, 0) for write_id in episode.versions]
             ended_ns = max([episode.at_ns, *seen_ns])
         yield resolution, client, (episode.at_ns, ended_ns)

@@ -75,12 +75,16 @@ def judge(view: View, covered: Coverage, budget: Budget | None = None) -> Findin
         strong = _judge(view, skip=weak) if weak else judgement
         if weak and strong.count:
             finding = _finding(covered, strong)
-            finding.coverage.notes.append(f"{plural(len(weak), 'weaker read')} left out")
+            finding.coverage.notes.append(f"{plural(len(weak), 'weaker read')} excluded")
         elif weak and judgement.count:
             finding.promised = False
             finding.coverage.notes.append(
-                f"{plural(len(weak), 'read')} asked for less than linearizable; without them "
-                + ("every key is" if not strong.undecided else "no key is seen not to be")
+                f"{plural(len(weak), 'read')} requested a weaker level; without them "
+                + (
+                    "every key is linearizable"
+                    if not strong.undecided
+                    else "no violation was found"
+                )
             )
     return finding
 
@@ -137,7 +141,7 @@ def _by_zones(view: View, operations: Sequence[Operation]) -> Iterator[_Told]:
 
     columns = RegisterColumns.of(map(numbered, operations))
     violations = contradictions(columns)
-    assert not len(violations.nowhere), "reads of unwritten values were sorted out"
+    assert not len(violations.nowhere), "reads of unwritten values were filtered out"
     for row in violations.early.tolist():
         read = operations[row]
         write = view.writes[version_read(read) or ""]
@@ -166,15 +170,15 @@ def _finding(covered: Coverage, judgement: _Judgement) -> Finding:
     covered_copy = replace(covered, notes=[*covered.notes])
     if judgement.unclear_reads:
         covered_copy.notes.append(
-            f"{plural(judgement.unclear_reads, 'read')} of several tombstones not judged"
+            f"{plural(judgement.unclear_reads, 'read')} of several tombstones not checked"
         )
     operations = plural(covered_copy.judged, "operation")
     keys = {key for _, key, _ in judgement.told}
     if judgement.count:
         verdict = Verdict.VIOLATED
         summary = (
-            f"{len(keys):,} of {plural(covered_copy.keys, 'key')} did not behave like one copy: "
-            f"{plural(judgement.count, 'contradiction')} among {operations}"
+            f"{len(keys):,} of {plural(covered_copy.keys, 'key')} did not behave like a single "
+            f"copy: {plural(judgement.count, 'violation')} among {operations}"
         )
     elif judgement.undecided:
         verdict = Verdict.UNKNOWN
@@ -254,9 +258,7 @@ def _back_and_forth(view: View, one: _Value, other: _Value) -> Witness:
         began = f"before {later.client} began to"
         at = f"{new.write_id} at {phrases.moment(view, later.invoke_ns)}"
         if later.kind is OperationKind.GET:
-            text += (
-                f" But {had_been}, {began} read {at}: the key went from one to the other and back."
-            )
+            text += f" But {had_been}, {began} read {at}: the key changed value and changed back."
         else:
             text += f" {new.write_id} is newer: {had_been}, {began} write {at}."
     return phrases.witness(text, shown, bad)
@@ -297,7 +299,9 @@ def _told(view: View, operation: Operation) -> str:
     at = f"{phrases.served(operation)} at {phrases.end(view, operation)}"
     if refused(operation):
         change = f"{phrases.quoted(operation.expected)} to {phrases.quoted(operation.value)}"
-        return f"{operation.client} was refused{at} to change {operation.key} from {change}"
+        return (
+            f"{operation.client}'s compare-and-set of {operation.key} from {change} was refused{at}"
+        )
     return f"{_short(view, operation)} was acknowledged{at}"
 
 
@@ -314,7 +318,7 @@ CHECK = Check(
     "linearizability",
     "Linearizable",
     "keys that did not behave like a single copy: stale reads, reads that go back in time, values "
-    "that nobody wrote, several values at once",
+    "that no client wrote, several values at once",
     "Herlihy and Wing 1990; zones: Gibbons and Korach 1997; search: Wing and Gong 1993, Lowe 2017",
     look,
 )

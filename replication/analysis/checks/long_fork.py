@@ -80,7 +80,7 @@ def _judge(view: View) -> Finding:
         CHECK.name,
         CHECK.title,
         Verdict.VIOLATED if forks else Verdict.VALID,
-        f"two readers disagreed {plural(len(forks), 'time')} in {plural(len(pairs), 'look')}",
+        f"two readers disagreed {plural(len(forks), 'time')} in {plural(len(pairs), 'read')}",
         coverage(view, reads=True, judged=len(pairs)),
         [_witness(view, *fork) for fork in forks[:WITNESSES_MAX]],
         len(forks),
@@ -90,9 +90,9 @@ def _judge(view: View) -> Finding:
 
 CHECK = Check(
     "posts",
-    "Posts in one order",
-    "two readers, each of whom found a post that the other one missed",
-    "Jepsen's workload long fork (jepsen.tests.long-fork)",
+    "No long fork",
+    "two readers that each saw a post that the other missed",
+    "Jepsen's long fork workload (jepsen.tests.long-fork)",
     _judge,
     lambda view: view.history.workload == "posts",
 )

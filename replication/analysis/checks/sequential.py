@@ -55,10 +55,10 @@ def _judge(view: View) -> _Judged:
         ]
         witnesses.sort(key=lambda witness: witness.at_ns or 0)
         reads = phrases.plural(by_register.impossible_count, "read")
-        summary = f"{reads} returned what no single copy can hold"
+        summary = f"{reads} returned a result that is impossible for a register"
         return Verdict.VIOLATED, summary, witnesses[:WITNESSES_MAX], by_register.impossible_count
     if holds(view):
-        return Verdict.VALID, "it is linearizable, which is stronger", [], 0
+        return Verdict.VALID, "implied by linearizability", [], 0
     return _saturated(view, by_register)
 
 
@@ -66,7 +66,7 @@ def _saturated(view: View, found: Registers) -> _Judged:
     kept = (operation for operations in found.operations.values() for operation in operations)
     order = causal_order(kept, refusals=True)
     if order.too_large:
-        return Verdict.UNKNOWN, "too many operations of too many clients at once", [], 0
+        return Verdict.UNKNOWN, "too many operations and concurrent clients to check", [], 0
     inference = _Inference(order)
     for _ in range(_ROUNDS_MAX):
         cycle = order.close() or inference.impossible()
@@ -79,7 +79,7 @@ def _saturated(view: View, found: Registers) -> _Judged:
     if _explains(order):
         operations = phrases.plural(len(order.operations), "operation")
         return Verdict.VALID, f"one order of {operations} explains every read", [], 0
-    summary = "no order was found that explains every read, and none was ruled out"
+    summary = "the search neither found a valid order nor ruled one out"
     return Verdict.UNKNOWN, summary, [], 0
 
 
@@ -198,8 +198,8 @@ def _circular(view: View, order: Order, circle: list[int]) -> _Judged:
     steps = "; ".join(phrases.told(view, operation) for operation in shown)
     rest = f"; and {len(circle) - len(shown)} more" if len(circle) > len(shown) else ""
     text = (
-        "In every order that respects the order of each client, each of these comes before the "
-        f"next, and the last before the first: {steps}{rest}."
+        "Given each client's own order, these operations form a cycle, in which each must "
+        f"precede the next: {steps}{rest}."
     )
     at_ns = max((operation.complete_ns or operation.invoke_ns) for operation in shown)
     witness = phrases.witness(text, shown, shown[-1], at_ns)

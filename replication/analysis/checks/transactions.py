@@ -58,7 +58,7 @@ def _judge(view: View) -> Finding:
     )
     level = view.once(promised)
     result = judge_transactions(history, level or None)
-    suffix = f"; promised was {level.words}" if result.violations and level else ""
+    suffix = f"; the guaranteed level is {level.words}" if result.violations and level else ""
     finding = Finding(
         CHECK.name,
         CHECK.title,
@@ -113,7 +113,7 @@ def _outcome(operations: Iterable[Operation]) -> Outcome:
 CHECK = Check(
     "isolation",
     "Isolation",
-    "transactions that fit no order in which each happens at one moment",
+    "transactions that fit no order in which each takes effect atomically",
     "Adya, Liskov and O'Neil 2000; Kingsbury and Alvaro 2020 (Elle)",
     _judge,
     applies,

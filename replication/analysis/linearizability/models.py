@@ -391,8 +391,7 @@ def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witn
         text = (
             f"{read.client} got {len(read.live)} values of {read.key} at once{at}: "
             f"{phrases.versions(view, read.live)}. A register holds one value; these are siblings "
-            "of "
-            "concurrent writes."
+            "from concurrent writes."
         )
         return phrases.witness(text, [*view.sources(read.live), read], read)
     write = view.writes.get(version.write_id)
@@ -407,7 +406,7 @@ def impossible(view: View, read: Operation, version: SeenVersion | None) -> Witn
             subject = phrases.write(view, version.write_id)
             reason = (
                 f"that write had failed at {phrases.end(view, write)} with "
-                f"{write.error or 'an error'}, which rules out that it ever takes effect"
+                f"{write.error or 'an error'}, so it must never take effect"
             )
         else:
             subject = f"{phrases.quoted(version.value)} as {version.write_id}"

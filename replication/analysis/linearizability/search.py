@@ -209,7 +209,7 @@ class _Search:
                 continue
             index = place.choices.pop()
             state = self._model.apply(place.state, self._actions[index])
-            assert state is not None, "a choice is possible"
+            assert state is not None, "only legal steps are candidates"
             entry = _fingerprint(self._bits | (1 << index), state)
             if entry in tried:
                 continue
@@ -272,7 +272,7 @@ class _Search:
         if last:
             return self._first_of_alike(changing)
         latest_ns = self._steps[event // 2].complete_ns
-        assert latest_ns is not None, "it is a completion"
+        assert latest_ns is not None, "the event is a completion"
         optional = [
             index
             for index in self._optional
@@ -377,14 +377,17 @@ def no_order(
         and step.invoke_ns <= at_ns
         and (step.complete_ns or at_ns) >= steps[culprit].invoke_ns
     ][:_UNDER_WAY_MAX]
-    text = f"{told(ordered[culprit])}, and no order of the operations{on} until then explains it."
+    text = (
+        f"{told(ordered[culprit])}, and no order of the operations{on} up to that point "
+        "explains it."
+    )
     if order is not None:
         state: Any = model.initial
         for index in order:
             state = model.apply(state, steps[index].action)
-        text += f" Everything before has such an order; it ends with {held(state)}."
+        text += f" The earlier operations have a valid order, which ends with {held(state)}."
     if concurrent:
-        text += f" Under way meanwhile: {listed([short(op) for op in concurrent])}."
+        text += f" Concurrent operations: {listed([short(op) for op in concurrent])}."
     return text, [ordered[culprit], *concurrent], at_ns
 
 

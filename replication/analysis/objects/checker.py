@@ -18,11 +18,11 @@ from replication.analysis.phrases import listed, plural
 from replication.analysis.verdicts import WITNESSES_MAX, conclude_file
 from replication.history import Outcome
 
-_NO_EVIDENCE = "no read was answered: nothing shows what the writes did"
+_NO_EVIDENCE = "no read completed, so the effects of the writes cannot be checked"
 _FOUND = {
-    Verdict.VALID: "every read fits it, though not real time",
-    Verdict.VIOLATED: "some reads don't fit it",
-    Verdict.UNKNOWN: "these operations don't tell",
+    Verdict.VALID: "every read satisfies this level, though not real-time order",
+    Verdict.VIOLATED: "some reads violate this level",
+    Verdict.UNKNOWN: "the history is inconclusive for this level",
 }
 
 
@@ -62,7 +62,7 @@ def judge_calls(
         weaker.verdicts[LINEARIZABLE] = finding.verdict
         finding.levels = {name: weaker.verdicts[name] for name in LEVELS if name in weaker.verdicts}
         if weaker.note:
-            finding.coverage.notes.append(f"weaker levels can't be told: {weaker.note}")
+            finding.coverage.notes.append(f"weaker levels cannot be checked: {weaker.note}")
         if level != LINEARIZABLE:
             _go_by(finding, weaker, level, model)
     finding.coverage.notes += [*history.notes, *notes]
@@ -117,8 +117,8 @@ def _known(
         return calls, []
     known = [replace(call, result=UNREAD) if call.result is None else call for call in calls]
     return known, [
-        f"{plural(unknown, 'read')} returned nothing, which is not a value here: what they read is "
-        "unknown"
+        f"{plural(unknown, 'read')} returned nil, which is not a valid value here, so the result "
+        "is treated as unknown"
     ]
 
 
@@ -191,13 +191,13 @@ def _finding(
         if objects > 1:
             keys = listed([in_words(key) for key in bad])
             coverage.notes.append(
-                f"{len(bad):,} of {objects:,} keys fit no order: {keys}"
-                + (f"; {len(undecided):,} not decided" if undecided else "")
+                f"{len(bad):,} of {objects:,} keys are not linearizable: {keys}"
+                + (f"; {len(undecided):,} undecided" if undecided else "")
             )
     elif undecided:
         verdict = Verdict.UNKNOWN
         on = f" on {len(undecided):,} of {objects:,} keys" if objects > 1 else ""
-        summary = f"the search gave up{on}, at its bound of steps or memory"
+        summary = f"the search gave up{on} at its step or memory limit"
     else:
         verdict = Verdict.VALID
         summary = f"{operations} fit one order"

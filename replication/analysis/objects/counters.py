@@ -44,7 +44,7 @@ def _outside(additions: Sequence[Call], reads: Sequence[Call], start: float) -> 
         if violation is not None:
             return violation
     for read in reads:
-        assert read.complete_ns is not None, "a read without an end has no result"
+        assert read.complete_ns is not None, "a read with a result has completed"
         lower = start + increments.ended(read.invoke_ns) + decrements.begun(read.complete_ns)
         upper = start + increments.begun(read.complete_ns) + decrements.ended(read.invoke_ns)
         if not lower <= read.result <= upper:
@@ -92,9 +92,9 @@ class _Sums:
 
 def _impossible(read: Call, least: float, most: float) -> Witness:
     if read.result > most:
-        text = f"{told(read)}, but all that had been added until then comes to {in_words(most)}."
+        text = f"{told(read)}, but the additions invoked by then allow at most {in_words(most)}."
     else:
-        text = f"{told(read)}, although what had been added before comes to {in_words(least)}."
+        text = f"{told(read)}, but the completed additions require at least {in_words(least)}."
     return witness(text, [read])
 
 
@@ -138,12 +138,14 @@ def _by_count(
 
 
 def _no_multiple(read: Call, amount: float) -> Witness:
-    return witness(f"{told(read)}, although each addition was of {in_words(amount)}.", [read])
+    return witness(
+        f"{told(read)}, although every addition had the amount {in_words(amount)}.", [read]
+    )
 
 
 def _too_low(read: Call, least: float) -> Witness:
     text = (
-        f"{told(read)}, although earlier reads and the additions that had ended by then need "
+        f"{told(read)}, although earlier reads and completed additions require at least "
         f"{in_words(least)}."
     )
     return witness(text, [read])
@@ -151,7 +153,7 @@ def _too_low(read: Call, least: float) -> Witness:
 
 def _too_high(read: Call, most: float) -> Witness:
     text = (
-        f"{told(read)}, but with what earlier reads had not counted the sum was at most "
+        f"{told(read)}, but given the earlier reads, the sum was at most "
         f"{in_words(most)} ({lines(read)})."
     )
     return witness(text, [read])

@@ -51,7 +51,7 @@ class Added:
 
 def _from_nowhere(read: Call, element: Hashable, failed: Call | None) -> Witness:
     if failed is None:
-        return witness(f"{read_of(read, element)}, which nobody ever added.", [read])
+        return witness(f"{read_of(read, element)}, which was never added.", [read])
     verb = "appending" if failed.name == "append" else "adding"
     text = f"{read_of(read, element)}, although {verb} it had failed ({lines(failed)})."
     return witness(text, [read, failed])
@@ -87,7 +87,7 @@ def contradiction(before: Call, after: Call, shows: Call | None) -> Witness:
             f"({lines(before)})."
         )
         return witness(text, [after, before])
-    assert shows is not None, "only a read tells the order of additions"
+    assert shows is not None, "only a read reveals the order of additions"
     lacks = after.argument not in shows.result
     clause = (
         f"without {in_words(after.argument)}"

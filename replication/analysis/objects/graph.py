@@ -101,7 +101,7 @@ def graph_of(calls: Sequence[Call], starts: dict[Hashable, Any], *, many: bool) 
     that was never written.
     """
     if many and sum(len(call.result) for call in calls if call.reads) > ELEMENTS_MAX:
-        raise UntoldError(f"reads show more than {ELEMENTS_MAX:,} elements in all")
+        raise UntoldError(f"the reads return more than {ELEMENTS_MAX:,} elements in total")
     writers = _writers(calls)
     initial = {key: {*(start or ())} if many else {start} for key, start in starts.items()}
     observed = {id(call): [*_shown(call, writers, initial, many)] for call in calls}
@@ -159,7 +159,7 @@ def _writers(calls: Sequence[Call]) -> dict[tuple[Hashable, Hashable], Call]:
     writers: dict[tuple[Hashable, Hashable], Call] = {}
     for call in calls:
         if call.name == "refused":
-            raise UntoldError("a refused compare-and-set does not tell what it met")
+            raise UntoldError("a refused compare-and-set does not reveal the value that it found")
         if _writes(call) and call.outcome is not Outcome.FAIL:
             value = call.argument[1] if call.name == "cas" else call.argument
             if writers.setdefault((call.key, value), call) is not call:
@@ -184,9 +184,7 @@ def _shown(
         write = writers.get((call.key, value))
         if (write is None) is (value not in held[call.key]):
             raise (
-                UntoldError("a value was there at first and written again")
-                if write
-                else (FromNowhereError)
+                UntoldError("an initial value was written again") if write else (FromNowhereError)
             )
         if write is not None:
             yield write

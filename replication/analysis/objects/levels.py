@@ -149,8 +149,8 @@ def _missed(graph: Graph, node: int, missed: int) -> Witness:
         text = f"{told(read)}, although {told(write, had=True)} itself before that."
     else:
         text = (
-            f"{told(read)}, although {told(write, had=True)} and {who(read)} had seen something "
-            "that came after it."
+            f"{told(read)}, although {told(write, had=True)} and {who(read)} had seen an "
+            "operation that depends on it."
         )
     return witness(text, [read, write])
 
@@ -169,7 +169,9 @@ def _reversed(graph: Graph) -> Witness | None:
                 continue
             if known >> node & 1:
                 add = graph.calls[node]
-                text = f"{told(read)}, although the one ahead was added by who knew of this: "
+                text = (
+                    f"{told(read)}, although an earlier element causally depends on a later one: "
+                )
                 return witness(f"{text}{told(add)}.", [read, add])
             known |= graph.past[node]
     return None
@@ -190,8 +192,8 @@ def _circular(graph: Graph, circle: Sequence[int]) -> Witness:
     shown = [graph.calls[node] for node in circle[:_CIRCLE_MAX]]
     rest = f"; and {len(circle) - len(shown)} more" if len(circle) > len(shown) else ""
     text = (
-        "In every order that keeps that of each process, each of these comes before the next, and "
-        f"the last before the first: {'; '.join(map(told, shown))}{rest}."
+        "Given each process's own order, these operations form a cycle, in which each must "
+        f"precede the next: {'; '.join(map(told, shown))}{rest}."
     )
     return witness(text, shown)
 

@@ -30,7 +30,7 @@ def judge(calls: Sequence[Call], start: Sequence[Any]) -> tuple[bool, Told | Non
     longest = reads[-1] if reads else None
     order = (*start,) if longest is None else tuple(longest.result)
     if len(set(order)) < len(order):
-        assert longest is not None, "what a list begins with has each element once"
+        assert longest is not None, "the initial list has no duplicates"
         return True, partial(_twice, longest)
     for read in reads:
         if order[: len(read.result)] != tuple(read.result) or len(read.result) < len(start):
@@ -62,7 +62,7 @@ def _twice(read: Call) -> Witness:
 
 def _two_orders(read: Call, longest: Call | None, start: Sequence[Any]) -> Witness:
     if longest is None or len(read.result) < len(start):
-        text = f"{told(read)}, although the list began with {in_words(tuple(start))}."
+        text = f"{told(read)}, although the initial list was {in_words(tuple(start))}."
         return witness(text, [read])
-    text = f"{told(read)}, but {told(longest)}: neither is the beginning of the other."
+    text = f"{told(read)}, but {told(longest)}: neither is a prefix of the other."
     return witness(text, [read, longest])

@@ -23,11 +23,11 @@ _OBJECTS = {  # the operations of each data type, and its models, simplest first
 }
 _EXPECTED = {
     "counter": "a number",
-    "append": "a list or a text",
+    "append": "a list or a string",
     "set": "a list",
     "queue": "a list",
     "fifo-queue": "a list",
-    "mutex": "true (taken) or false",
+    "mutex": "true (locked) or false",
     "multi-register": "a map of keys to values",
 }
 
@@ -46,7 +46,7 @@ def models_for(calls: Sequence[Call]) -> tuple[str, ...]:
     if matching is None:
         first = {call.name: call.line for call in reversed(calls)}
         labels = [f"{name} (line {first[name]})" for name in sorted(first)]
-        raise ConfigError([f"no object has all of these operations: {listed(labels)}"])
+        raise ConfigError([f"no model supports all of these operations: {listed(labels)}"])
     if matching == ("append",):
         _expect(calls, "append", lambda result: is_collection(result) or isinstance(result, str))
     return matching
@@ -97,8 +97,8 @@ def refuse_misfit(calls: Sequence[Call], model: str) -> None:
         names = sorted({display_names.get(call.name, call.name) for call in calls})
         raise ConfigError(
             [
-                f"the operations are {listed(names)}: --model {model} does not fit them, "
-                f"--model {fitting[0]} does"
+                f"the operations are {listed(names)}: --model {model} does not support them; "
+                f"use --model {fitting[0]}"
             ]
         )
 

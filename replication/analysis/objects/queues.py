@@ -101,13 +101,13 @@ def _not_empty(calls: Sequence[Call], pairs: _Pairs) -> Told | None:
 
 def _from_nowhere(call: Call, failed: Call | None) -> Witness:
     if failed is None:
-        return witness(f"{told(call)}, which nobody ever put in.", [call])
-    text = f"{told(call)}, although putting it in had failed ({lines(failed)})."
+        return witness(f"{told(call)}, which was never enqueued.", [call])
+    text = f"{told(call)}, although enqueuing it had failed ({lines(failed)})."
     return witness(text, [call, failed])
 
 
 def _twice(call: Call, other: Call) -> Witness:
-    text = f"{told(call)}, although {told(other, had=True)} and it was put in once."
+    text = f"{told(call)}, although {told(other, had=True)} and it was enqueued only once."
     return witness(text, [call, other])
 
 
@@ -116,14 +116,14 @@ def _early(call: Call, put: Call) -> Witness:
 
 
 def _overtook(put: Call, taken: Call, first: Call, later: Call | None) -> Witness:
-    then = "is still there" if later is None else f"came out later ({lines(later)})"
+    then = "is still in the queue" if later is None else f"was dequeued later ({lines(later)})"
     text = (
         f"{told(taken)}, although {told(first, had=True)} before {in_words(put.argument)} "
-        f"({lines(put)}), and that {then}."
+        f"({lines(put)}), and the earlier element {then}."
     )
     return witness(text, [taken, first, put])
 
 
 def _was_there(call: Call, put: Call) -> Witness:
-    text = f"{told(call)}, although {told(put, had=True)} and nobody had taken it out."
+    text = f"{told(call)}, although {told(put, had=True)} and it had not been dequeued."
     return witness(text, [call, put])

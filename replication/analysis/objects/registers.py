@@ -93,7 +93,7 @@ def _from_nowhere(call: Call, failed: Call | None) -> Witness:
         text = f"{told(call)}, {clause} had failed ({lines(failed)})."
         return witness(text, [call, failed])
     if call.name == "read" and call.result is None:
-        return witness(f"{told(call)}, although it never held nothing.", [call])
+        return witness(f"{told(call)}, although the register was never empty.", [call])
     value = "which" if call.name == "read" else in_words(call.argument[0]) + ", which"
     return witness(f"{told(call)}{', ' + value} was never written.", [call])
 
@@ -120,7 +120,7 @@ def judge(
     keys = {key: number for number, key in enumerate(by_key)}
     columns = RegisterColumns.of(_numbered(rows, keys, starts))
     conflicts = contradictions(columns)
-    assert not len(conflicts.nowhere), "reads of unwritten values were sorted out"
+    assert not len(conflicts.nowhere), "reads of unwritten values were filtered out"
     for row in conflicts.early.tolist():
         violations.setdefault(rows[row].key, partial(_early, rows[row], rows))
     for group in conflicts.exclusive.tolist():
@@ -168,7 +168,7 @@ def _write_of(read: Call, rows: Sequence[Call]) -> Call | None:
 
 def _early(read: Call, rows: Sequence[Call]) -> Witness:
     write = _write_of(read, rows)
-    assert write is not None, "what was never written was sorted out"
+    assert write is not None, "reads of unwritten values were filtered out"
     text = f"{told(read)} before {who(write)} began to write it ({lines(write)})."
     return witness(text, [read, write])
 
@@ -201,7 +201,7 @@ def _stale(shown: Sequence[Call], rows: Sequence[Call]) -> Witness:
     text = f"{told(stale_read)}, although {told(proof, had=True)} before that."
     if old.write is None:
         return witness(text, [stale_read, proof])
-    assert new.write is not None, "the value at the beginning is the oldest"
+    assert new.write is not None, "the initial value is the oldest"
     earlier = old.write if ended_before(old.write, new.last) else old.first
     if ended_before(earlier, new.write):
         text += (

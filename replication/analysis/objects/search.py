@@ -135,7 +135,10 @@ def _no_order(ordered: list[Call], model: Model) -> Witness:
         and step.invoke_ns <= at_ns
         and (step.complete_ns is None or step.complete_ns >= call.invoke_ns)
     ][:_UNDER_WAY_MAX]
-    text, evidence = f"{told(call)}, which no order of the operations until then explains", [call]
+    text, evidence = (
+        f"{told(call)}, which no order of the operations up to that point explains",
+        [call],
+    )
     if order is not None:
         state: Any = model.initial
         for index in order:
@@ -145,7 +148,7 @@ def _no_order(ordered: list[Call], model: Model) -> Witness:
         reason, proof = _instead(call, state, done, state_may_vary)
         text, evidence = f"{told(call)}{reason}", [call, *proof]
     if concurrent:
-        text += f". Under way meanwhile: {listed([told(other) for other in concurrent])}"
+        text += f". Concurrent operations: {listed([told(other) for other in concurrent])}"
     return witness(f"{text}.", [*evidence, *concurrent])
 
 
@@ -154,8 +157,8 @@ def _instead(call: Call, state: Any, done: list[Call], open_: bool) -> tuple[str
     if call.name in ("acquire", "release"):
         last = next((earlier for earlier in reversed(done) if earlier.name == "acquire"), None)
         if call.name == "release" or last is None:
-            return ", when nobody held it" if call.name == "release" else ", when it was held", []
-        return f", although {told(last, had=True)} and nobody had released it", [last]
+            return ", when it was not held" if call.name == "release" else ", when it was held", []
+        return f", although {told(last, had=True)} and it had not been released", [last]
     if isinstance(call.result, str) and call.name == "read":
         for part in state:
             if str(part) not in call.result:
@@ -167,5 +170,5 @@ def _instead(call: Call, state: Any, done: list[Call], open_: bool) -> tuple[str
         return f", although {told(changes[-1], had=True)} before that", [changes[-1]]
     value = in_words(state[0] if len(state) == 1 else state)
     if open_:
-        return f", when it can only have held something else, such as {value}", []
+        return f", when it must have held another value, such as {value}", []
     return f", when it held {value}", []

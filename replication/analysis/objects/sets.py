@@ -53,12 +53,12 @@ def _crossed(read: Call, other: Call | None, missing: frozenset[Hashable]) -> Wi
     """Explain two reads of which neither is a subset of the other, or a lost initial element."""
     lost = next(iter(missing))
     if other is None:
-        text = f"{_without(read, lost)}, although the set began with it."
+        text = f"{_without(read, lost)}, although it was in the initial set."
         return witness(text, [read])
     extra = next(element for element in read.result if element not in other.result)
     text = (
-        f"{_without(read, lost)}, and {read_of(other, lost)} without {in_words(extra)}: the set "
-        "never held only one of both."
+        f"{_without(read, lost)}, and {read_of(other, lost)} without {in_words(extra)}: neither "
+        "read is a subset of the other."
     )
     return witness(text, [read, other])
 

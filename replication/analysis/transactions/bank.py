@@ -56,9 +56,7 @@ def judge_transfers(
             expected = total
         overdrawn = [account for account, balance in balances.items() if balance < 0]
         if total != expected:
-            violations.append(
-                _witness(call, f"found {total} in all accounts together, not {expected}")
-            )
+            violations.append(_witness(call, f"found a total balance of {total}, not {expected}"))
         elif overdrawn:
             balance = in_words(balances[overdrawn[0]])
             violations.append(
@@ -73,11 +71,11 @@ def judge_transfers(
         notes=[*history.notes],
     )
     finding = TransactionFinding("transactions", "Transactions", Verdict.VALID, "", coverage)
-    finding.summary = f"{plural(len(reads), 'read')} found {expected} in all accounts together"
+    finding.summary = f"{plural(len(reads), 'read')} found a total balance of {expected}"
     if violations:
         finding.summary = (
             f"not snapshot isolation: {violations[0].words.rstrip('.')}; {len(violations):,} of "
-            f"{plural(len(reads), 'read')} went wrong"
+            f"{plural(len(reads), 'read')} violated the invariant"
         )
         broken = Level.SNAPSHOT_ISOLATION
         finding.levels = {

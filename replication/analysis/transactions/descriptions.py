@@ -23,15 +23,15 @@ from replication.history import Outcome
 _VERBS = {READ: "read", WRITE: "write", APPEND: "append"}
 # {0} and {1} are transactions; {key} and {value} are the data involved.
 _ANOMALIES = {
-    "value from nowhere": "{0} read {value} from {key}, which nobody wrote",
-    "lost beginning": "{0} did not find {value} in {key}, where it was from the beginning",
-    "duplicate element": "{0} read {value} twice in {key}, and {1} had appended it once",
-    "aborted read": "{0} read {value} from {key}, although {1} had failed to write it",
-    "intermediate read": "{0} read {value} from {key}, which {1} was about to change again",
-    "incompatible order": "{0} and {1} read {key} in two orders that exclude each other",
-    "future read": "{0} read from {key} what it wrote only later",
+    "value from nowhere": "{0} read {value} from {key}, which no transaction wrote",
+    "lost beginning": "{0} did not find {value} in {key}, although it was in the initial value",
+    "duplicate element": "{0} read {value} twice in {key}, but {1} appended it only once",
+    "aborted read": "{0} read {value} from {key}, although its writer {1} had aborted",
+    "intermediate read": "{0} read {value} from {key}, which was not the final write of {1}",
+    "incompatible order": "{0} and {1} read {key} in two incompatible orders",
+    "future read": "{0} read from {key} a value that it wrote only later",
     "skipped append": "{0} read {key} with a later append of {1}, but not {value} before it",
-    "internal": "{0} read {value} from {key}, which contradicts what it had done before",
+    "internal": "{0} read {value} from {key}, which contradicts its own earlier operations",
     "half-seen transaction": "{0} saw what {1} wrote to {value}, but not what it wrote to {key}",
 }
 # By name of a cycle: its description for three or more transactions, and for two.
@@ -43,15 +43,15 @@ _CYCLES = {
         "both replaced the same version, and one did not see the other",
     ),
     "read skew": (
-        "one came after the others, and yet missed what one of them wrote",
-        "one came after the other, and yet missed what it wrote",
+        "one came after the others, but missed a write by one of them",
+        "one came after the other, but missed its write",
     ),
     "long fork": ("two readers saw two writes in opposite orders",) * 2,
     "write skew": ("none of them can have been first", "neither saw what the other wrote"),
-    "impossible order": ("whichever of two writes came first, a read contradicts it",) * 2,
-    "stale read": ("one missed what had been written before it began",) * 2,
-    "early read": ("one read what was written only after it had ended",) * 2,
-    "late write": ("a write took its place before one that had already ended",) * 2,
+    "impossible order": ("each order of two writes contradicts a read",) * 2,
+    "stale read": ("one missed a write that completed before it began",) * 2,
+    "early read": ("one read a value that was written only after it ended",) * 2,
+    "late write": ("a write was ordered before one that had already ended",) * 2,
 }
 
 
@@ -121,8 +121,11 @@ class Teller:
             case "write skew" if len(steps) == 2:
                 return f"{names} each missed what the other wrote (write skew)"
             case "write skew":
-                pairs = [f"{_name(step.source)} what {_name(step.target)}" for step in missed]
-                return f"{listed(pairs).replace(' what', ' missed what', 1)} wrote (write skew)"
+                pairs = [
+                    f"{_name(step.source)} {'' if at else 'missed '}what {_name(step.target)}"
+                    for at, step in enumerate(missed)
+                ]
+                return f"{listed(pairs)} wrote (write skew)"
             case "long fork":
                 readers = listed(sorted(_name(step.source) for step in missed))
                 return f"{readers} saw two writes in opposite orders (long fork)"
@@ -141,10 +144,10 @@ class Teller:
             case "early read" if len(steps) == 2:
                 return f"{another} read from {where} what {one} wrote only later"
             case "late write" if len(steps) == 2:
-                return f"{where} has {one} before {another}, which had ended when {one} began"
+                return f"{where} orders {one} before {another}, which ended before {one} began"
             case "impossible order":
                 return f"{names} contradict each other, whichever wrote first"
-        return f"{names} contradict the time at which they ran"
+        return f"{names} violate real-time order"
 
     def _witness(self, name: str, text: str, shown: Sequence[int], key: Hashable | None) -> Witness:
         return Witness(
@@ -244,7 +247,10 @@ def there_before(found: Mapping[Hashable, Any]) -> list[str]:
     descriptions = [f"{in_words(value)} in {in_words(key)}" for key, value in found.items()]
     if not descriptions:
         return []
-    return [f"read, but never written, so taken for what was there before: {listed(descriptions)}"]
+    return [
+        "values that were read but never written are assumed to be initial values: "
+        f"{listed(descriptions)}"
+    ]
 
 
 def in_one_order(count: int) -> str:

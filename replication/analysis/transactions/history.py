@@ -41,7 +41,7 @@ class Transactions:
 class Anomaly:
     """A violation that a few transactions show directly, without a dependency cycle."""
 
-    name: str  # a key of ``words._ANOMALIES``
+    name: str  # a key of ``descriptions._ANOMALIES``
     holds: Level  # the strongest level that can still hold
     transactions: tuple[int, ...]  # their numbers; the first one observed the anomaly
     key: Hashable

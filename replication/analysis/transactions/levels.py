@@ -62,7 +62,7 @@ def judge_transactions(
     )
     finding = TransactionFinding("transactions", "Transactions", Verdict.UNKNOWN, "", coverage)
     if result.repeated:
-        finding.summary = f"{result.repeated}, so a read does not tell whose it is"
+        finding.summary = f"{result.repeated}, so a read does not identify its writer"
         finding.counts["repeated"] = 1
     else:
         finding.levels = {level.option: result.verdict(level) for level in LEVELS}
@@ -71,7 +71,7 @@ def judge_transactions(
     has_reads = any(
         _is_known_read(name, value) for txn in history.all for name, _, value in txn.actions
     )
-    conclude_file(finding, () if has_reads else ["no read was answered"])
+    conclude_file(finding, () if has_reads else ["no read completed"])
     return finding
 
 
@@ -101,7 +101,7 @@ def _with_writers(history: Transactions, lists: bool) -> Transactions:
         if value not in (None, UNREAD)
     }
     writers = [Transaction(None, [(write, *pair)], 0) for pair in values]
-    note = "the file has no writes: each value counts as written by a transaction of its own"
+    note = "the file has no writes: each value is assumed to come from a separate transaction"
     return Transactions([*history.all, *writers], [*history.notes, note])
 
 

@@ -91,7 +91,7 @@ class Registers:
             return
         self.repeated = f"{in_words(value)} was written to {in_words(key)}"
         if value == self._held.get(key):
-            self.repeated += ", where it was from the beginning"
+            self.repeated += ", although that is its initial value"
         else:
             lines = [
                 self._all[writer].line for writer in (written[self._rows[key][value]][1], number)

@@ -1,4 +1,4 @@
-"""A violation explained: causes from events and faults, and the picture of its operations."""
+"""Explanations of violations: causes from events and faults, and the timeline diagram."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -16,8 +16,8 @@ from tests.support.faulty.planted_histories import stale_read
 from tests.support.histories import SIBLINGS, UNKNOWN, Script, valid_register
 
 
-def cut_off() -> Script:
-    """A replica that a partition kept from a write serves a read (R = W = 1)."""
+def partitioned_read() -> Script:
+    """A replica that missed a write because of a partition serves a read (R = W = 1)."""
     script = Script(register=False, promises=replace(SIBLINGS, fresh=False, r=1, w=1))
     script.fault("partition", [], 11_00, 14_00, sides=[["n1", "n2"], ["n3", "n4", "n5"]])
     script.write("c1", "k", 900, 910, node="n1", replicas=["n1", "n4"])
@@ -33,17 +33,17 @@ def witness(history: History, check: str = "linearizability") -> Witness:
     return analyse(history).findings[check].witnesses[0]
 
 
-def test_the_causes_are_who_answered_what_it_had_not_heard_and_which_fault_lay_between() -> None:
-    found = witness(cut_off().history)
+def test_the_causes_name_the_queried_replicas_the_fault_and_related_events() -> None:
+    found = witness(partitioned_read().history)
     assert found.causes == [
-        "None of the nodes asked had acknowledged c2:1; n1 and n2 had, by 1.330 s.",
-        "n4 was cut off from n1 and n2 from 1.100 s to 1.400 s (fault 1).",
+        "None of the queried replicas had acknowledged c2:1; n1 and n2 had, by 1.330 s.",
+        "n4 was partitioned from n1 and n2 from 1.100 s to 1.400 s (fault 1).",
         "At 1.390 s n1 repairs n4, which lacked c2:1.",
     ]
 
 
-def test_the_picture_has_the_operations_the_fault_and_when_they_may_have_acted() -> None:
-    history = cut_off().history
+def test_the_diagram_shows_operations_faults_and_linearization_points() -> None:
+    history = partitioned_read().history
     picture = witness(history).picture
     assert picture is not None
     assert [(bar.client, bar.proof) for bar in picture.bars] == [
@@ -57,21 +57,21 @@ def test_the_picture_has_the_operations_the_fault_and_when_they_may_have_acted()
     for bar in picture.bars[:2]:
         assert bar.point_ns is not None
         assert bar.start_ns <= bar.point_ns <= bar.end_ns
-    assert picture.bars[-1].point_ns is None, "no moment explains what it read"
+    assert picture.bars[-1].point_ns is None, "the stale read has no linearization point"
     lines = text_lines(analyse(history), picture)
     assert any(line.startswith("* c3 read c1:1") and line.endswith("n4") for line in lines)
     assert any("fault 1" in line and "░" in line for line in lines)
     assert any("→" in line for line in lines)
 
 
-def test_a_crowded_picture_says_what_it_left_out() -> None:
-    script = cut_off()
+def test_a_crowded_diagram_counts_the_omitted_operations() -> None:
+    script = partitioned_read()
     for number in range(40):
         script.read(f"d{number}", "k", 1_000, 1_350, "c1:1")
     picture = witness(script.history).picture
     assert picture is not None
     assert len(picture.bars) == 14
-    assert picture.left_out == "30 further operations not drawn"
+    assert picture.left_out == "30 more operations not shown"
 
 
 def run_of(history: History) -> RunFindings:
@@ -79,36 +79,36 @@ def run_of(history: History) -> RunFindings:
     return analyse_run(header, {history.family: history})
 
 
-def stored(history: History, runs: Path) -> Path:
+def write_run(history: History, runs: Path) -> Path:
     folder = run_directory.create(runs, "sample", 7, 10**18)
     run_directory.write_reports(folder, run_of(history))
     return folder
 
 
-def test_explain_tells_the_first_violation_and_says_when_there_is_none(tmp_path: Path) -> None:
-    stored(cut_off().history, tmp_path)
+def test_explain_prints_the_first_violation_or_says_that_there_is_none(tmp_path: Path) -> None:
+    write_run(partitioned_read().history, tmp_path)
     result = CliRunner().invoke(main, ["explain", "--out", str(tmp_path)])
     assert result.exit_code == 0, result.output
     assert result.output.startswith("violation 1 of ")
-    assert "- n4 was cut off from n1 and n2 from 1.100 s to 1.400 s (fault 1)." in result.output
+    assert "- n4 was partitioned from n1 and n2 from 1.100 s to 1.400 s (fault 1)." in result.output
     assert "* proves it" in result.output
     result = CliRunner().invoke(main, ["explain", "latest", "99", "--out", str(tmp_path)])
     assert result.exit_code == 2
     assert "there is no violation 99" in result.output
-    stored(valid_register(Random(1)), tmp_path / "other")
+    write_run(valid_register(Random(1)), tmp_path / "other")
     result = CliRunner().invoke(main, ["explain", "--out", str(tmp_path / "other")])
     assert result.output == "no violation was found\n"
 
 
-def test_the_page_draws_the_witness_and_links_to_it(tmp_path: Path) -> None:
+def test_the_report_draws_the_witness_and_links_to_it(tmp_path: Path) -> None:
     history, _ = stale_read(valid_register(Random(1)))
     history.operations[0].client = "<c&1>"
-    page = (stored(history, tmp_path) / "report.html").read_text()
+    page = (write_run(history, tmp_path) / "report.html").read_text()
     assert 'class="figure witness-picture"' in page
     assert "See how a promise was broken" in page
     assert "<c&1>" not in page
 
 
-def test_pictures_and_causes_survive_json() -> None:
-    run = run_of(cut_off().history)
+def test_diagrams_and_causes_survive_a_json_round_trip() -> None:
+    run = run_of(partitioned_read().history)
     assert findings_from_json(findings_to_json(run)) == run

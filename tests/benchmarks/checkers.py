@@ -1,9 +1,9 @@
-"""What judging costs: zones in numpy beside zones in plain Python, loading, EDN, and the search.
+"""Benchmark of the checkers: zones in numpy and in plain Python, loading, EDN, and the search.
 
     uv run python -m tests.benchmarks.checkers --rounds 5
 
-CPU time of this process, medians of rounds that take turns. The histories are valid: every read
-returns the last write of its key that was acknowledged, or one under way.
+Reports the CPU time of this process, as medians of interleaved rounds. The histories are valid:
+every read returns the last acknowledged write of its key, or one in flight.
 """
 
 import argparse
@@ -35,7 +35,7 @@ from tests.support.random_calls import cas_history
 
 
 def history(operations: int, keys: int, clients: int, unknown: float, seed: int) -> RegisterColumns:
-    """Return what one copy would have recorded: each operation acts in the middle of its time."""
+    """Return the history of a single copy; each operation takes effect at its midpoint."""
     rng = np.random.default_rng(seed)
     step, length = 1_000, clients * 1_000
     invoke = np.arange(operations, dtype=np.int64) * step
@@ -47,12 +47,12 @@ def history(operations: int, keys: int, clients: int, unknown: float, seed: int)
     value[write] = np.arange(int(write.sum()))
     lost = write & (rng.random(operations) < 2 * unknown)  # half of all are writes
     never = lost & (rng.random(operations) < 0.5)
-    holds = np.full(keys, INITIAL_VALUE, dtype=np.int64)
+    current = np.full(keys, INITIAL_VALUE, dtype=np.int64)
     for row in np.argsort(acts, kind="stable").tolist():
         if not write[row]:
-            value[row] = holds[key[row]]
+            value[row] = current[key[row]]
         elif not never[row]:
-            holds[key[row]] = value[row]
+            current[key[row]] = value[row]
     return RegisterColumns(key, value, write, invoke, np.where(lost, NEVER, complete))
 
 
@@ -89,7 +89,7 @@ def write_lines(columns: RegisterColumns, path: Path) -> None:
             stream.write(json.dumps(record, separators=(",", ":")) + "\n")
 
 
-def cpu(work: Callable[[], object]) -> float:
+def cpu_seconds(work: Callable[[], object]) -> float:
     """Return the seconds of CPU that ``work`` takes."""
     begun = time.process_time()
     work()
@@ -97,14 +97,14 @@ def cpu(work: Callable[[], object]) -> float:
 
 
 def zones(rounds: int) -> None:
-    print("zones: numpy beside plain Python (ms of CPU)")
+    print("zones: numpy against plain Python (ms of CPU)")
     for operations, keys in ((10_000, 1), (10_000, 64), (100_000, 64), (1_000_000, 1024)):
         columns = history(operations, keys, 16, 0.05, 7)
         assert not contradictions(columns).rows, "the history is valid"
         numpy_s, plain_s = [], []
         for _ in range(rounds if operations < 1_000_000 else max(rounds // 2, 1)):
-            numpy_s.append(cpu(lambda columns=columns: contradictions(columns)))
-            plain_s.append(cpu(lambda columns=columns: plain_zones.holds(columns)))
+            numpy_s.append(cpu_seconds(lambda columns=columns: contradictions(columns)))
+            plain_s.append(cpu_seconds(lambda columns=columns: plain_zones.holds(columns)))
         fast, slow = statistics.median(numpy_s), statistics.median(plain_s)
         print(
             f"  {operations:>9,} operations {keys:>5,} keys  numpy {fast * 1e3:8.1f}  plain "
@@ -119,11 +119,11 @@ def loading(operations: int) -> None:
         write_lines(columns, path)
         del columns
 
-        kept: list[RegisterColumns] = []
+        results: list[RegisterColumns] = []
 
         def read() -> None:
             with path.open("rb") as stream:
-                kept.append(Loaded(stream, str(path)).columns)
+                results.append(Loaded(stream, str(path)).columns)
 
         def plain() -> None:
             with path.open("rb") as stream:
@@ -131,13 +131,13 @@ def loading(operations: int) -> None:
                     json.loads(raw)
 
         print(f"a file of {operations:,} operations on 1,024 keys (s of CPU)")
-        loaded = cpu(read)
-        judged = cpu(lambda: contradictions(kept[0]))
+        loaded = cpu_seconds(read)
+        checked = cpu_seconds(lambda: contradictions(results[0]))
         peak = resource.getrusage(resource.RUSAGE_SELF).ru_maxrss / 1024
-        parsed = cpu(plain)
-        print(f"  loaded {loaded:.2f}, judged {judged:.2f}")
+        parsed = cpu_seconds(plain)
+        print(f"  loaded {loaded:.2f}, checked {checked:.2f}")
         print(f"  json alone {parsed:.2f}, ratio {loaded / parsed:.2f}")
-        print(f"  peak of this process {peak:,.0f} MiB, the making of the history included")
+        print(f"  peak of this process {peak:,.0f} MiB, including history generation")
 
 
 def reading_edn(events: int) -> None:
@@ -153,8 +153,8 @@ def reading_edn(events: int) -> None:
         for number in numbers
         for kind in kinds
     ]
-    read = cpu(lambda: parse_history(edn, "history.edn"))
-    parsed = cpu(lambda: [json.loads(line) for line in lines])
+    read = cpu_seconds(lambda: parse_history(edn, "history.edn"))
+    parsed = cpu_seconds(lambda: [json.loads(line) for line in lines])
     print(
         f"EDN of {events:,} events: {len(edn) / read / 1e6:.1f} MB/s, ratio to json alone "
         f"{read / parsed:.1f}"
@@ -164,12 +164,12 @@ def reading_edn(events: int) -> None:
 def searching() -> None:
     histories = [cas_history(Random(seed), 90, 20, 0.05) for seed in range(100)]
 
-    def judge() -> None:
+    def check_all() -> None:
         for calls in histories:
             finding = judge_calls(Calls(calls), "cas-register", None, Budget())
             assert finding.verdict is Verdict.VALID
 
-    seconds = cpu(judge)
+    seconds = cpu_seconds(check_all)
     print(f"search: 100 histories of 90 compare-and-set operations, 20 clients: {seconds:.2f} s")
 
 

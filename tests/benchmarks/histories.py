@@ -1,9 +1,9 @@
-"""What `replication check` takes for a file of operations, with Porcupine beside it.
+"""Benchmark of `replication check` on a file of operations, compared with Porcupine.
 
     uv run python -m tests.benchmarks.histories --operations 10000,100000,1000000
 
-Each row is a process of its own: CPU seconds and peak memory, reading included. The histories
-are valid, of 16 clients at once and 100 operations a key. Without Go there is no Porcupine.
+Each row runs in its own process and reports CPU seconds and peak memory, including parsing. The
+histories are valid, with 16 concurrent clients and 100 operations per key. Porcupine needs Go.
 """
 
 import argparse
@@ -27,7 +27,7 @@ READS = {"register": 0.5, "list": 0.05, "set": 0.05, "counter": 0.5}
 
 
 def rows(kind: str, operations: int, rng: Random) -> Iterator[tuple[object, ...]]:
-    """Yield (client, op, key, value, start, end); each took effect in the middle of its time."""
+    """Yield (client, op, key, value, start, end); each took effect at its midpoint."""
     free = [0] * CLIENTS
     times = []
     for number in range(operations):
@@ -35,10 +35,10 @@ def rows(kind: str, operations: int, rng: Random) -> Iterator[tuple[object, ...]
         start = free[client] + rng.randrange(1, 50)
         free[client] = start + rng.randrange(1, 400)
         times.append((start, free[client], client))
-    held: dict[int, list[int]] = {}
+    stored: dict[int, list[int]] = {}
     for number, (start, end, client) in enumerate(sorted(times, key=sum)):
         key = rng.randrange(operations // PER_KEY)
-        values = held.setdefault(key, [])
+        values = stored.setdefault(key, [])
         if rng.random() >= READS[kind]:
             value = 1 if kind == "counter" else number
             values.append(value)
@@ -52,19 +52,19 @@ def rows(kind: str, operations: int, rng: Random) -> Iterator[tuple[object, ...]
 
 
 def cost(command: Sequence[str | Path], limit_s: int | None) -> str:
-    """Run a command; return its CPU seconds and the most memory that it had."""
+    """Run a command; return its CPU seconds and peak memory."""
     process = subprocess.Popen(command, stdout=subprocess.PIPE, text=True)
     assert process.stdout is not None, "it is a pipe"
     limit = threading.Timer(limit_s or threading.TIMEOUT_MAX, process.kill)
     limit.start()
-    said = process.stdout.read()
+    output = process.stdout.read()
     process.stdout.close()
     _, status, used = os.wait4(process.pid, 0)
     limit.cancel()
     process.returncode = os.waitstatus_to_exitcode(status)
     if process.returncode == -SIGKILL:
         return f"no answer in {limit_s} s"
-    assert "PASS" in said or "true" in said, f"the history is valid: {said}"
+    assert "PASS" in output or "true" in output, f"the history is valid: {output}"
     return f"{used.ru_utime + used.ru_stime:.1f} s, {used.ru_maxrss / 1024:,.0f} MiB"
 
 
@@ -81,7 +81,7 @@ def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--operations", default="10000,100000,1000000")
     parser.add_argument("--kinds", default=",".join(CHANGES))
-    parser.add_argument("--limit", type=int, default=60, help="Seconds for an answer of Porcupine.")
+    parser.add_argument("--limit", type=int, default=60, help="Porcupine's timeout in seconds.")
     arguments = parser.parse_args()
     with TemporaryDirectory() as name:
         folder = Path(name)

@@ -1,9 +1,9 @@
-"""What judging transactions costs: reading the file, and naming the isolation level.
+"""Benchmark of the isolation checker: parsing the file, and determining the isolation level.
 
     uv run python -m tests.benchmarks.transactions --sizes 1000 10000 100000
 
-CPU time and memory, each size in a process of its own. 30 clients run 2.5 operations at a time, as
-one copy would answer them. The reference is what ``json`` alone takes to read as many events.
+Reports CPU time and memory, with one process per size. 30 clients run transactions of 2.5
+operations on average against a single copy. The baseline is ``json`` parsing as many events.
 """
 
 import argparse
@@ -27,27 +27,27 @@ Plan = list[tuple[str, int, Any]]
 
 
 def events(size: int, *, lists: bool) -> Iterator[tuple[str, int, Plan]]:
-    """Yield (type, process, operations): each transaction acts at one moment."""
+    """Yield (type, process, operations): each transaction takes effect atomically."""
     random = Random(size)
-    held: dict[int, Any] = {}
-    written = dict.fromkeys(range(_KEYS), 0)  # by key in use; a full one gives way to a new one
+    stored: dict[int, Any] = {}
+    written = dict.fromkeys(range(_KEYS), 0)  # by key in use; a full key is replaced by a new one
     begun = 0
-    under_way: dict[int, tuple[Plan, bool]] = {}
-    while begun < size or under_way:
+    pending: dict[int, tuple[Plan, bool]] = {}
+    while begun < size or pending:
         client = random.randrange(_CLIENTS)
-        plan, acted = under_way.get(client, ([], False))
+        plan, acted = pending.get(client, ([], False))
         if acted:
-            del under_way[client]
+            del pending[client]
             yield ":ok", client, plan
         elif plan:
             seen: Plan = []
             for name, key, value in plan:
                 if name == ":r":
-                    seen.append((name, key, held.get(key, () if lists else None)))
+                    seen.append((name, key, stored.get(key, () if lists else None)))
                 else:
-                    held[key] = (*held.get(key, ()), value) if lists else value
+                    stored[key] = (*stored.get(key, ()), value) if lists else value
                     seen.append((name, key, value))
-            under_way[client] = seen, True
+            pending[client] = seen, True
         elif begun < size:
             begun += 1
             for _ in range(random.choice((1, 2, 2, 3, 3, 4))):
@@ -60,7 +60,7 @@ def events(size: int, *, lists: bool) -> Iterator[tuple[str, int, Plan]]:
                 if written[key] == _WRITES_MAX:
                     del written[key]
                     written[max(written) + _KEYS] = 0
-            under_way[client] = plan, False
+            pending[client] = plan, False
             yield ":invoke", client, plan
 
 
@@ -112,7 +112,7 @@ def main() -> None:
         print(json.dumps(measure(arguments.measure)))
         return
     alone = reference(20_000)
-    print("| transactions | file | read | judged | memory | read, `json` alone = 1 |")
+    print("| transactions | file | read | checked | memory | read, `json` alone = 1 |")
     print("|---|---|---|---|---|---|")
     for size in arguments.sizes:
         with TemporaryDirectory() as folder:

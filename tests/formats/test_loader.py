@@ -1,4 +1,4 @@
-"""Histories of other tools: read with the place of every mistake, judged, and written for them."""
+"""Histories of other tools: parsing with located errors, checking, and export."""
 
 import json
 import subprocess
@@ -80,12 +80,12 @@ def verdict(text: str, model: str, initial: object = None) -> Verdict:
 
 
 @pytest.mark.parametrize(("value", "expected"), [(2, "valid"), (9, "valid"), (1, "violated")])
-def test_knossos_edn_is_judged(value: int, expected: str) -> None:
+def test_knossos_edn_is_checked(value: int, expected: str) -> None:
     text = KNOSSOS.replace("VALUE", str(value))
     assert verdict(text, "cas-register", 0) == expected
 
 
-def test_a_failed_compare_and_set_of_jepsen_says_nothing_one_of_porcupine_does() -> None:
+def test_a_failed_compare_and_set_observes_a_value_in_porcupine_but_not_in_jepsen() -> None:
     text = KNOSSOS.replace("VALUE", "2").replace("[7 8]", "[2 8]")
     assert verdict(text, "cas-register") == "valid"
     assert verdict(PORCUPINE.replace("RESULT", "fail"), "cas-register") == "valid"
@@ -95,11 +95,11 @@ def test_a_failed_compare_and_set_of_jepsen_says_nothing_one_of_porcupine_does()
 
 
 @pytest.mark.parametrize(("value", "expected"), [("xy", "valid"), ("y", "violated")])
-def test_the_key_value_log_of_porcupine_is_judged(value: str, expected: str) -> None:
+def test_a_porcupine_key_value_log_is_checked(value: str, expected: str) -> None:
     assert verdict(PORCUPINE_KV.replace("VALUE", value), "append", "") == expected
 
 
-def test_independent_keys_are_told_apart() -> None:
+def test_independent_keys_are_separated() -> None:
     text = """[
       {:process 0 :type :invoke :f :write :value [:x 1]}
       {:process 0 :type :ok :f :write :value [:x 1]}
@@ -113,7 +113,7 @@ def test_independent_keys_are_told_apart() -> None:
 
 
 @pytest.mark.parametrize(("seen_list", "expected"), [([1, 2], "valid"), ([2], "violated")])
-def test_transactions_of_elle_are_judged_as_one_object(seen_list: list[int], expected: str) -> None:
+def test_elle_transactions_are_checked_as_one_object(seen_list: list[int], expected: str) -> None:
     events = [
         {"process": 0, "type": "invoke", "f": "txn", "value": [["append", 5, 1], ["r", 6, None]]},
         {"process": 0, "type": "ok", "f": "txn", "value": [["append", 5, 1], ["r", 6, None]]},
@@ -123,7 +123,7 @@ def test_transactions_of_elle_are_judged_as_one_object(seen_list: list[int], exp
         {"process": 0, "type": "ok", "f": "txn", "value": [["r", 5, seen_list]]},
     ]
     assert verdict(json.dumps(events), "multi-register") == expected
-    lines = "\n".join(json.dumps(each) for each in events)
+    lines = "\n".join(json.dumps(event) for event in events)
     assert verdict(lines, "multi-register") == expected
 
 
@@ -131,7 +131,7 @@ READ_NOTHING = ":f :read :value nil => nil"
 
 
 def pairs(*events: str) -> str:
-    """Return each operation as its invocation and its end, with what it returned behind "=>"."""
+    """Return each operation as an invocation and a completion; its result follows "=>"."""
     lines = []
     for event in events:
         invoked, _, returned = event.partition(" => ")
@@ -143,12 +143,12 @@ def pairs(*events: str) -> str:
 @pytest.mark.parametrize(
     ("text", "initial", "expected", "note"),
     [
-        # What a read returned as nothing is not known, unless nothing can have been there.
+        # A read of nil has an unknown result, unless the object can be nil.
         (pairs(":f :write :value 1", READ_NOTHING), 0, "unknown", "1 read returned"),
         (pairs(":f :add :value 1", READ_NOTHING), None, "unknown", "1 read returned"),
         (pairs(":f :write :value 1", READ_NOTHING), None, "violated", ""),
-        # Only reads tell keys with their values (jepsen.independent) from lists of two.
-        (pairs(":f :cas :value [2 [0 0]]"), 0, "valid", "taken for keys"),
+        # Only reads distinguish [key value] pairs (jepsen.independent) from two-element lists.
+        (pairs(":f :cas :value [2 [0 0]]"), 0, "valid", "treated as [key value]"),
         (pairs(":f :cas :value [2 [0 0]]", ":f :read :value [2 nil] => [2 0]"), 0, "valid", ""),
         (pairs(":f :cas :value [2 0]"), 0, "violated", ""),
         (pairs(":f :write :value [2 0]", ":f :read :value nil => [2 0]"), 0, "valid", ""),
@@ -157,7 +157,7 @@ def pairs(*events: str) -> str:
         (pairs(":value [[:append x 1]]", ":value [[:r x]] => [[:r x []]]"), None, "violated", ""),
     ],
 )
-def test_what_a_file_leaves_open_is_read_as_its_tool_means_it(
+def test_ambiguous_input_follows_the_conventions_of_its_tool(
     text: str, initial: object, expected: str, note: str
 ) -> None:
     history = parse_history(text, "h")
@@ -166,7 +166,7 @@ def test_what_a_file_leaves_open_is_read_as_its_tool_means_it(
     assert note in "".join(finding.coverage.notes)
 
 
-def test_lines_are_those_of_the_file_also_inside_one_vector() -> None:
+def test_line_numbers_refer_to_the_file_inside_a_top_level_vector() -> None:
     text = f"[{pairs(':f :write :value 1', ':f :read :value nil => 2')}]"
     (witness,) = judge_calls(parse_history(text, "h"), "register", None, Budget()).witnesses
     assert witness.words == "process 0 read 2 (lines 3, 4), which was never written."
@@ -177,10 +177,10 @@ def test_lines_are_those_of_the_file_also_inside_one_vector() -> None:
     [
         ("", "h: the file is empty"),
         ("hello", "h:1: column 1: found 'hello', expected a history"),
-        ("{:process 0\n :type }}", "h:1: column 1: a map with a key but no value"),
+        ("{:process 0\n :type }}", "h:1: column 1: a map has a key without a value"),
         ("{:process 0 :type\n]", "h:2: column 1: found ']', expected '}'"),
-        ("{:process 0", "h:1: column 1: the file ends inside what begins here with '{'"),
-        ('{:process 0 :f "x', "h:1: column 16: the text never ends"),
+        ("{:process 0", "h:1: column 1: unexpected end of file after this '{'"),
+        ('{:process 0 :f "x', "h:1: column 16: unterminated string"),
         ("{:process 0 :type :maybe :f :read}", "h:1: the type is :maybe, expected invoke"),
         ("{:process 0 :type :ok :f :dance}", "h:1: the operation is :dance, expected one of"),
         ("{:process 0 :f :read}", "h:1: an event without type"),
@@ -192,27 +192,27 @@ def test_lines_are_those_of_the_file_also_inside_one_vector() -> None:
             "{:process 0 :type :invoke :f :cas :value 3}",
             "h:1: the value of cas is 3, expected [from to]",
         ),
-        ("INFO jepsen.util - 0 :invoke :write [3", "h:1: column 37: the file ends inside"),
+        ("INFO jepsen.util - 0 :invoke :write [3", "h:1: column 37: unexpected end of file"),
     ],
 )
-def test_what_is_no_history_is_refused_with_its_place(text: str, problem: str) -> None:
+def test_invalid_input_is_rejected_with_its_location(text: str, problem: str) -> None:
     with pytest.raises(ConfigError) as raised:
         parse_history(text, "h")
     assert raised.value.problems[0].startswith(problem), raised.value.problems
 
 
-def test_a_process_has_one_operation_under_way_and_all_mistakes_are_told() -> None:
+def test_a_process_has_one_pending_operation_and_all_errors_are_reported() -> None:
     invoke = "{:process 0 :type :invoke :f :read :value nil}\n"
     with pytest.raises(ConfigError) as raised:
         parse_history(invoke * 3, "h")
     assert len(raised.value.problems) == 2
-    assert "h:2: process 0 invokes again, expected the end of what it invoked in line 1" in (
-        raised.value.problems
-    )
+    assert (
+        "h:2: process 0 invokes an operation, expected the completion of its invocation in line 1"
+    ) in raised.value.problems
 
 
 @pytest.mark.parametrize("form", sorted(FORMATS))
-def test_what_was_exported_is_judged_as_it_was(form: str, tmp_path: Path) -> None:
+def test_an_exported_history_gets_the_same_verdict(form: str, tmp_path: Path) -> None:
     path, verdicts = tmp_path / f"history.{form}", {True: 0, False: 0}
     for seed in range(80):
         swaps = 0.3 if form != "porcupine" else 0.0
@@ -222,7 +222,7 @@ def test_what_was_exported_is_judged_as_it_was(form: str, tmp_path: Path) -> Non
             else random_register(Random(seed), operations=10, swaps=swaps)
         )
         wrong = linearizability.CHECK.judge(View(history)).violations > 0
-        if any(each.kind is DELETE for each in history.operations) and wrong:
+        if any(op.kind is DELETE for op in history.operations) and wrong:
             continue  # a deleted key reads like one that was never written: elsewhere it may fit
         path.write_text(export(history, form))
         assert (judge_file(path).verdict is Verdict.VIOLATED) is wrong, seed
@@ -231,7 +231,7 @@ def test_what_was_exported_is_judged_as_it_was(form: str, tmp_path: Path) -> Non
 
 
 @pytest.mark.parametrize("form", sorted(FORMATS))
-def test_a_key_that_nobody_wrote_is_read_as_each_form_has_it(form: str, tmp_path: Path) -> None:
+def test_an_unwritten_key_reads_as_empty_in_every_format(form: str, tmp_path: Path) -> None:
     script = Script()
     script.read("c1", "k", 0, 1)
     script.write("c1", "k", 2, 3)
@@ -250,7 +250,7 @@ def test_a_key_that_nobody_wrote_is_read_as_each_form_has_it(form: str, tmp_path
         ("add", ("a", "b"), ("", "a", "a,b"), "set"),
     ],
 )
-def test_updates_that_a_store_merges_are_additions_elsewhere(
+def test_merged_updates_are_exported_as_additions(
     update: str, values: Sequence[str], shown: Sequence[str], model: str, tmp_path: Path
 ) -> None:
     script = Script(register=False)
@@ -265,25 +265,25 @@ def test_updates_that_a_store_merges_are_additions_elsewhere(
     script.read("c2", "k", 50, 51)
     path.write_text(export(script.history, "json"))
     assert judge_file(path).verdict is Verdict.VIOLATED
-    with pytest.raises(ConfigError, match="no counters and sets"):
+    with pytest.raises(ConfigError, match="not support counters and sets"):
         export(script.history, "porcupine")
     write_history(script.history, tmp_path)
-    with pytest.raises(ConfigError, match=r"jsonl:2: an update that the store merges, which no"):
+    with pytest.raises(ConfigError, match=r"jsonl:2: a merged update cannot be checked as a"):
         judge_file(tmp_path / "history.jsonl")
 
 
-def test_siblings_and_compare_and_set_have_no_word_elsewhere() -> None:
+def test_export_rejects_siblings_and_unsupported_compare_and_set() -> None:
     script = Script(register=False)
     script.read("c1", "k", 0, 1, "c2:1", "c3:1")
     with pytest.raises(ConfigError, match="several values"):
         export(script.history, "edn")
     script = Script()
     script.write("c1", "k", 0, 1, SWAP, expected="a")
-    with pytest.raises(ConfigError, match="no compare-and-set"):
+    with pytest.raises(ConfigError, match="not support compare-and-set"):
         export(script.history, "porcupine")
 
 
-# Our own format, at speed.
+# The fast loader for native histories.
 
 
 def lines_of(history: History, folder: Path) -> list[bytes]:
@@ -291,7 +291,7 @@ def lines_of(history: History, folder: Path) -> list[bytes]:
     return (folder / "history.jsonl").read_bytes().splitlines(keepends=True)
 
 
-def test_columns_judge_our_own_lines_as_the_check_does(tmp_path: Path) -> None:
+def test_the_columnar_loader_agrees_with_the_linearizability_check(tmp_path: Path) -> None:
     verdicts = {True: 0, False: 0}
     for seed in range(150):
         rng = Random(seed)
@@ -309,12 +309,12 @@ def test_columns_judge_our_own_lines_as_the_check_does(tmp_path: Path) -> None:
         verdicts[expected.violations == 0] += 1
         if expected.violations:
             assert finding.violations == expected.violations
-            numbers = {each + 2 for each in expected.witnesses[0].operations}
-            assert numbers == set(finding.witnesses[0].operations), "they are lines here"
+            numbers = {index + 2 for index in expected.witnesses[0].operations}
+            assert numbers == set(finding.witnesses[0].operations), "indexes are line numbers"
     assert min(verdicts.values()) > 20, verdicts
 
 
-def test_keys_that_are_judged_apart_are_not_all_there_is(tmp_path: Path) -> None:
+def test_coverage_includes_all_keys_when_some_are_checked_separately(tmp_path: Path) -> None:
     script = Script()
     script.write("c1", "k0", 0, 1, SWAP, expected="a", outcome=FAIL, error="Conflict")
     script.write("c1", "k1", 2, 3)
@@ -324,7 +324,7 @@ def test_keys_that_are_judged_apart_are_not_all_there_is(tmp_path: Path) -> None
     assert finding.verdict is Verdict.UNKNOWN, "nothing was acknowledged"
 
 
-def test_siblings_in_our_own_lines_are_no_register(tmp_path: Path) -> None:
+def test_siblings_in_a_native_history_violate_the_register_model(tmp_path: Path) -> None:
     lines = lines_of(valid_leaderless(Random(4)), tmp_path)
     finding = judge_lines(lambda: iter(lines), "h", Budget())
     assert finding.verdict is Verdict.VIOLATED
@@ -340,7 +340,7 @@ def test_siblings_in_our_own_lines_are_no_register(tmp_path: Path) -> None:
         (lambda line: b"[]\n", "h:2: expected `object`, got `array`"),
     ],
 )
-def test_broken_lines_of_our_own_have_their_place(
+def test_invalid_lines_of_a_native_history_are_reported_with_their_location(
     change: object, problem: str, tmp_path: Path
 ) -> None:
     script = Script()
@@ -361,16 +361,18 @@ def run(*arguments: str) -> tuple[int, str]:
     return result.exit_code, result.output
 
 
-def test_check_judges_a_file_and_says_so_with_its_exit_code(tmp_path: Path) -> None:
+def test_check_reports_the_verdict_on_a_file_in_its_exit_code(tmp_path: Path) -> None:
     path = tmp_path / "h.edn"
     path.write_text(KNOSSOS.replace("VALUE", "1"))
     code, text = run("check", str(path), "--model", "cas-register", "--initial", "0")
     assert code == 1
     assert "✘ FAIL  Linearizable as cas-register" in text
     assert "process 1 read 1 (lines 13, 14), although process 2 had changed the value from" in text
-    code, told = run("explain", str(path), "--model", "cas-register", "--initial", "0")
+    code, explanation = run("explain", str(path), "--model", "cas-register", "--initial", "0")
     assert code == 0
-    assert told.startswith("violation 1 of 1, Linearizable as cas-register\n\n  process 1 read 1")
+    assert explanation.startswith(
+        "violation 1 of 1, Linearizable as cas-register\n\n  process 1 read 1"
+    )
     path.write_text(KNOSSOS.replace("VALUE", "2"))
     assert run("explain", str(path)) == (0, "no violation was found\n")
     code, text = run("check", str(path), "--format", "json")
@@ -378,13 +380,12 @@ def test_check_judges_a_file_and_says_so_with_its_exit_code(tmp_path: Path) -> N
     assert json.loads(text)["coverage"]["by_outcome"] == {"ok": 4, "fail": 1, "unknown": 1}
     path.write_text("{:process")
     code, text = run("check", str(path))
-    assert (code, text) == (2, f"{path}:1: column 1: the file ends inside what begins here "
-                               "with '{'\n")  # fmt: skip
+    assert (code, text) == (2, f"{path}:1: column 1: unexpected end of file after this '{{'\n")
     code, text = run("check", str(path), "--model", "registr")
     assert (code, text) == (2, "there is no model 'registr'; did you mean 'register'?\n")
 
 
-def test_a_hard_object_hides_no_wrong_one_and_costs_no_more_than_its_steps(tmp_path: Path) -> None:
+def test_a_hard_object_hides_no_violation_and_respects_the_step_limit(tmp_path: Path) -> None:
     path = tmp_path / "h.edn"
     hard = [f"{{:process {n} :type :invoke :f :add :value [0 {1 << n}]}}" for n in range(40)]
     hard.append("{:process 99 :type :invoke :f :read :value [0 nil]}")
@@ -393,18 +394,18 @@ def test_a_hard_object_hides_no_wrong_one_and_costs_no_more_than_its_steps(tmp_p
     wrong = ["{:process 9 :type :invoke :f :read :value [1 nil]}"]
     wrong += ["{:process 9 :type :ok :f :read :value [1 7]}"]
     right = [line.replace("1 7", "1 0") for line in wrong]
-    for last, expected, words in (
-        (wrong, 1, "1 of 2 keys fit no order: 1; 1 not decided"),
+    for last, expected, message in (
+        (wrong, 1, "1 of 2 keys are not linearizable: 1; 1 undecided"),
         (right, 3, "the search gave up on 1 of 2 keys"),
     ):
         for lines in (hard + last, last + hard):
             path.write_text("\n".join(lines))
             code, text = run("check", str(path), "--steps", "50000")
             assert code == expected, text
-            assert words in text
+            assert message in text
 
 
-CHECK_AND_TELL_MODULES = """
+CHECK_AND_PRINT_MODULES = """
 import sys
 from replication.cli import main
 try:
@@ -414,10 +415,10 @@ finally:
 """
 
 
-def test_check_begins_without_what_only_runs_and_reports_need(tmp_path: Path) -> None:
+def test_check_does_not_import_the_dependencies_of_runs_and_reports(tmp_path: Path) -> None:
     path = tmp_path / "h.edn"
     path.write_text(KNOSSOS.replace("VALUE", "2"))
-    command = [sys.executable, "-c", CHECK_AND_TELL_MODULES, str(path)]
+    command = [sys.executable, "-c", CHECK_AND_PRINT_MODULES, str(path)]
     printed = subprocess.run(command, capture_output=True, text=True, check=True).stdout
     loaded = {name.partition(".")[0] for name in printed.splitlines()[-1].split()}
     assert {"click", "numpy"} <= loaded
@@ -425,7 +426,7 @@ def test_check_begins_without_what_only_runs_and_reports_need(tmp_path: Path) ->
     assert not loaded & others
 
 
-def test_check_reads_our_own_file_and_export_writes_for_others(tmp_path: Path) -> None:
+def test_check_reads_a_native_history_and_export_writes_edn(tmp_path: Path) -> None:
     script = Script()
     first = script.write("c1", "k", 0, 1)
     script.write("c1", "k", 2, 3)
@@ -449,4 +450,4 @@ def test_checks_lists_the_registry() -> None:
     for check in CHECKS:
         assert f"{check.name}  ({check.title})" in text
     code, text = run("checks", "--format", "json")
-    assert [each["name"] for each in json.loads(text)] == [each.name for each in CHECKS]
+    assert [entry["name"] for entry in json.loads(text)] == [entry.name for entry in CHECKS]

@@ -1,6 +1,6 @@
-"""Histories for the tests of the analysis: written by hand, and generated.
+"""Scripted and generated histories for the analysis tests.
 
-Times of hand-written histories are milliseconds after the load began.
+Times of scripted histories are milliseconds after the load began.
 """
 
 from collections.abc import Callable, Iterable, Sequence
@@ -30,17 +30,17 @@ OK, FAIL, UNKNOWN = Outcome.OK, Outcome.FAIL, Outcome.UNKNOWN
 
 
 def at(ms: float) -> int:
-    """Return a moment of a hand-written history."""
+    """Return the timestamp of a scripted history that is ``ms`` after the load began."""
     return LOAD_START_NS + round(ms * MS)
 
 
 def seen(*write_ids: str, tombstone: bool = False) -> list[SeenVersion]:
-    """Return what a read saw."""
-    return [SeenVersion(each, tombstone=tombstone) for each in write_ids]
+    """Return the versions that a read saw."""
+    return [SeenVersion(write_id, tombstone=tombstone) for write_id in write_ids]
 
 
 REGISTER = Promises(
-    "as told",
+    "as configured",
     one_order=True,
     durable=True,
     fresh=True,
@@ -49,7 +49,7 @@ REGISTER = Promises(
     has_leader=True,
 )
 SIBLINGS = Promises(
-    "as told",
+    "as configured",
     keeps_siblings=True,
     supersedes=True,
     durable=True,
@@ -60,11 +60,11 @@ SIBLINGS = Promises(
     r=2,
     w=2,
 )
-LAST_WRITE_WINS = Promises("as told", converges=True, idempotent=True, n=3, r=2, w=2)
+LAST_WRITE_WINS = Promises("as configured", converges=True, idempotent=True, n=3, r=2, w=2)
 
 
 class Script:
-    """A history written by hand, an operation at a time."""
+    """Builds a history one operation at a time."""
 
     def __init__(self, *, register: bool = True, load_ms: float = 10_000, **fields: Any) -> None:
         load_end_ns = at(load_ms)
@@ -190,7 +190,7 @@ class Script:
         self.history.samples.append(ContentsSample(time_ns, keys, list(differing)))
 
     def held(self, node: str, key: str, *write_ids: str) -> None:
-        """Say what an owner held at the very end."""
+        """Record the final contents of a replica."""
         self.history.contents.append(ReplicaContents(node, key, True, seen(*write_ids)))
 
 
@@ -200,14 +200,15 @@ class Script:
 def valid_register(
     rng: Random, *, operations: int = 60, clients: int = 5, keys: int = 3, swaps: float = 0.0
 ) -> History:
-    """Return what a single copy would have recorded: each operation acts at one moment inside.
+    """Return the history of a single copy, on which each operation takes effect atomically.
 
-    With failed and unknown operations, deletes, equal times, final reads, and a kill in the middle.
+    It has failed and unknown operations, deletes, equal times, final reads, and a kill in the
+    middle.
     """
     script = Script()
     history = script.history
     planned = _intervals(rng, operations, clients)
-    holds: dict[str, str | None] = {}  # the write that a key holds
+    stored: dict[str, str | None] = {}  # the write that a key holds
     values: dict[str | None, str | None] = {None: None}
     actions: list[tuple[float, int, Callable[[], None]]] = []
     for start, end, client in planned:
@@ -221,7 +222,7 @@ def valid_register(
         if kind is GET:
             read = script.read(client, key, start, end, outcome=OK if outcome is OK else FAIL)
             if read.outcome is OK:
-                actions.append((moment, read.index, lambda r=read: _act_read(r, holds)))
+                actions.append((moment, read.index, lambda r=read: _act_read(r, stored)))
             continue
         expected = values[rng.choice(list(values))] if kind is SWAP else None
         write_id = script.write(client, key, start, end, kind, outcome=outcome, expected=expected)
@@ -235,10 +236,10 @@ def valid_register(
             moment = rng.uniform(start, end + 200)  # an unknown write may act long after
             if rng.random() < 0.5:
                 continue
-        actions.append((moment, write.index, lambda w=write: _act_write(w, holds, values)))
-    for _, _, act in sorted(actions, key=lambda each: each[:2]):
+        actions.append((moment, write.index, lambda w=write: _act_write(w, stored, values)))
+    for _, _, act in sorted(actions, key=lambda action: action[:2]):
         act()
-    _finish(script, holds)
+    _finish(script, stored)
     return history
 
 
@@ -255,31 +256,31 @@ def _intervals(rng: Random, operations: int, clients: int) -> list[tuple[int, in
     return sorted(found)
 
 
-def _act_read(read: Operation, holds: dict[str, str | None]) -> None:
-    write_id = holds.get(read.key)
+def _act_read(read: Operation, stored: dict[str, str | None]) -> None:
+    write_id = stored.get(read.key)
     read.seen = [] if write_id is None else seen(write_id)
 
 
 def _act_write(
-    write: Operation, holds: dict[str, str | None], values: dict[str | None, str | None]
+    write: Operation, stored: dict[str, str | None], values: dict[str | None, str | None]
 ) -> None:
-    if write.kind is SWAP and values[holds.get(write.key)] != write.expected:
+    if write.kind is SWAP and values[stored.get(write.key)] != write.expected:
         if write.outcome is OK:
             write.outcome, write.error = FAIL, "Conflict"
         return
-    holds[write.key] = write.write_id
+    stored[write.key] = write.write_id
 
 
-def _finish(script: Script, holds: dict[str, str | None]) -> None:
-    """Add the end of a run: a fault with operations in it, final reads, equal replicas."""
+def _finish(script: Script, stored: dict[str, str | None]) -> None:
+    """Add the end of a run: a fault with operations in it, final reads, converged replicas."""
     history = script.history
-    last = max(each.complete_ns or 0 for each in history.operations)
+    last = max(op.complete_ns or 0 for op in history.operations)
     history.load_end_ns = history.heal_ns = max(last, at(1)) + MS
     history.settle_end_ns = history.heal_ns + 2_000 * MS
     script.fault("kill", ["n2"], 0, None)
-    keys = sorted({each.key for each in history.operations})
+    keys = sorted({op.key for op in history.operations})
     for key in keys:
-        write_id = holds.get(key)
+        write_id = stored.get(key)
         versions = () if write_id is None else (write_id,)
         script.final(key, *versions)
         for node in NODES[:3]:
@@ -289,9 +290,9 @@ def _finish(script: Script, holds: dict[str, str | None]) -> None:
 
 
 def valid_leaderless(rng: Random, *, operations: int = 60, clients: int = 5) -> History:
-    """Return what one store of dotted versions would have recorded: siblings and contexts."""
+    """Return the history of a store with dotted version vectors: siblings and causal contexts."""
     script = Script(register=False)
-    holds: dict[str, list[str]] = {}
+    stored: dict[str, list[str]] = {}
     contexts: dict[tuple[str, str], list[str]] = {}
     planned = sorted(
         (rng.uniform(start, end), start, end, client)
@@ -301,27 +302,29 @@ def valid_leaderless(rng: Random, *, operations: int = 60, clients: int = 5) -> 
         key = f"k{rng.randrange(3)}"
         carried = contexts.get((client, key), [])
         if rng.random() < 0.5:
-            script.read(client, key, start, end, *holds.get(key, ()))
-            contexts[client, key] = list(holds.get(key, ()))
+            script.read(client, key, start, end, *stored.get(key, ()))
+            contexts[client, key] = list(stored.get(key, ()))
             continue
         draw = rng.random()
         outcome = OK if draw < 0.8 else UNKNOWN if draw < 0.9 else FAIL
         write_id = script.write(client, key, start, end, based_on=list(carried), outcome=outcome)
         if outcome is FAIL or (outcome is UNKNOWN and rng.random() < 0.5):
             continue
-        holds[key] = [each for each in holds.get(key, ()) if each not in carried] + [write_id]
+        stored[key] = [sibling for sibling in stored.get(key, ()) if sibling not in carried] + [
+            write_id
+        ]
         if outcome is OK:
             contexts[client, key] = [*carried, write_id]
-        if len(holds[key]) > 1:
-            versions = [_event_version(each) for each in holds[key]]
+        if len(stored[key]) > 1:
+            versions = [_event_version(sibling) for sibling in stored[key]]
             script.event(end, "n1", "siblings_created", key=key, versions=versions)
-    script.history.operations.sort(key=lambda each: each.invoke_ns)
+    script.history.operations.sort(key=lambda op: op.invoke_ns)
     _finish(script, {})
     for operation in script.history.operations:
         if operation.phase is Phase.FINAL:
-            operation.seen = seen(*holds.get(operation.key, ()))
+            operation.seen = seen(*stored.get(operation.key, ()))
     for contents in script.history.contents:
-        contents.versions = seen(*holds.get(contents.key, ()))
+        contents.versions = seen(*stored.get(contents.key, ()))
     return script.history
 
 
@@ -332,7 +335,7 @@ def _event_version(write_id: str) -> dict[str, Any]:
 def random_register(
     rng: Random, *, operations: int, span: int = 12, keys: int = 2, swaps: float = 0.0
 ) -> History:
-    """Return a history that may be right or wrong: ties, unknown writes, phantoms, future reads."""
+    """Return a possibly invalid history: ties, unknown writes, phantoms and future reads."""
     script = Script()
     written: dict[str, list[str]] = {}
     reads: list[Operation] = []
@@ -357,28 +360,28 @@ def random_register(
             choices = ["c9:9"]
         # Prefer what is likely: a write that began before the read ended.
         likely = [
-            each
-            for each in script.history.operations
-            if each.write_id in choices and each.invoke_ns <= (read.complete_ns or 0)
+            op
+            for op in script.history.operations
+            if op.write_id in choices and op.invoke_ns <= (read.complete_ns or 0)
         ]
         chosen = rng.choice(choices)
         if likely and rng.random() < 0.8:
-            chosen = max(likely, key=lambda each: each.invoke_ns + rng.randrange(4) * MS).write_id
+            chosen = max(likely, key=lambda op: op.invoke_ns + rng.randrange(4) * MS).write_id
         read.seen = [] if chosen is None else seen(chosen)
     return script.history
 
 
 def _expect_something(rng: Random, history: History, written: list[str]) -> None:
-    """Let the last operation expect a value, often one of two; now and then it was refused."""
+    """Give the last operation an expected value, often one of two; sometimes refuse it."""
     swap = history.operations[-1]
     swap.value = rng.choice(("a", "b", swap.value))
-    values = {each.write_id: each.value for each in history.operations}
-    swap.expected = rng.choice(("a", "b", None, *(values[each] for each in written[-2:])))
+    values = {op.write_id: op.value for op in history.operations}
+    swap.expected = rng.choice(("a", "b", None, *(values[op] for op in written[-2:])))
     if swap.outcome is OK and rng.random() < 0.25:
         swap.outcome, swap.error = FAIL, "Conflict"
 
 
-# The slow and obvious judge.
+# The brute-force oracle.
 
 
 def brute_force(operations: Iterable[Operation]) -> bool:
@@ -387,32 +390,32 @@ def brute_force(operations: Iterable[Operation]) -> bool:
     A compare-and-set that failed was refused: the key held something else then.
     """
     by_key: dict[str, list[Operation]] = {}
-    for each in operations:
-        if each.outcome is OK or each.kind is not GET:
-            by_key.setdefault(each.key, []).append(each)
-    return all(_some_order(each, None) for each in by_key.values())
+    for op in operations:
+        if op.outcome is OK or op.kind is not GET:
+            by_key.setdefault(op.key, []).append(op)
+    return all(_some_order(op, None) for op in by_key.values())
 
 
-def _some_order(left: list[Operation], holds: Operation | None) -> bool:
-    if all(each.outcome is UNKNOWN for each in left):
+def _some_order(remaining: list[Operation], current: Operation | None) -> bool:
+    if all(op.outcome is UNKNOWN for op in remaining):
         return True
-    for index, each in enumerate(left):
+    for index, op in enumerate(remaining):
         if any(
-            other.outcome is not UNKNOWN and (other.complete_ns or 0) < each.invoke_ns
-            for other in left
+            other.outcome is not UNKNOWN and (other.complete_ns or 0) < op.invoke_ns
+            for other in remaining
         ):
             continue
-        rest = left[:index] + left[index + 1 :]
-        value = None if holds is None else holds.value
-        if each.kind is GET:
-            fits = [version.write_id for version in each.seen] == (
-                [] if holds is None else [holds.write_id]
+        rest = remaining[:index] + remaining[index + 1 :]
+        value = None if current is None else current.value
+        if op.kind is GET:
+            fits = [version.write_id for version in op.seen] == (
+                [] if current is None else [current.write_id]
             )
-        elif each.kind is SWAP:
-            fits = (value == each.expected) is not (each.outcome is FAIL)
+        elif op.kind is SWAP:
+            fits = (value == op.expected) is not (op.outcome is FAIL)
         else:
             fits = True
-        changes = each.kind is not GET and each.outcome is not FAIL
-        if fits and _some_order(rest, each if changes else holds):
+        changes = op.kind is not GET and op.outcome is not FAIL
+        if fits and _some_order(rest, op if changes else current):
             return True
     return False

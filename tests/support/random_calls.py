@@ -9,33 +9,33 @@ from replication.history import Outcome
 
 
 def cas_history(rng: Random, operations: int, clients: int, unknown: float) -> list[Call]:
-    """Return what one register would have recorded, with operations that stay open."""
+    """Return the history of one register, including operations that never complete."""
     calls: list[Call] = []
     free = [0] * clients
     for number in range(operations):
-        client = min(range(clients), key=lambda each: (free[each], rng.random()))
+        client = min(range(clients), key=lambda index: (free[index], rng.random()))
         start = free[client] + rng.randrange(1, 4)
         end = start + rng.randrange(1, 60)
         free[client] = end
         calls.append(Call(f"p{client}", "", None, UNREAD, None, start, end, Outcome.OK, number))
-    held: Any = None
-    for call in sorted(calls, key=lambda each: rng.uniform(each.invoke_ns, each.complete_ns or 0)):
+    current: Any = None
+    for call in sorted(calls, key=lambda op: rng.uniform(op.invoke_ns, op.complete_ns or 0)):
         call.name = rng.choice(("read", "write", "cas"))
         indeterminate = rng.random() < unknown
         if call.name == "read":
-            call.result = held
+            call.result = current
         elif call.name == "write":
             call.argument = rng.randrange(5)
         else:
             call.argument = (rng.randrange(5), rng.randrange(5))
-            if call.argument[0] != held:
+            if call.argument[0] != current:
                 call.name = "refused"
                 indeterminate = False
         if call.name in ("write", "cas"):
             if indeterminate and rng.random() < 0.5:
                 call.complete_ns, call.outcome = None, Outcome.UNKNOWN
                 continue  # it never took effect
-            held = call.argument if call.name == "write" else call.argument[1]
+            current = call.argument if call.name == "write" else call.argument[1]
         if indeterminate:
             call.complete_ns, call.outcome = None, Outcome.UNKNOWN
     return calls

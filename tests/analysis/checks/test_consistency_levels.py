@@ -1,4 +1,4 @@
-"""Sequential and causal consistency, session guarantees, and the ladder that they make."""
+"""Sequential and causal consistency, session guarantees, and their hierarchy."""
 
 from collections import Counter
 from dataclasses import replace
@@ -39,14 +39,14 @@ def check(name: str, history: History) -> Finding:
     return CHECK[name].judge(View(history))
 
 
-def settled(script: Script, *keys: str) -> Script:
-    """Let it look at the end like a run that converged."""
+def converged(script: Script, *keys: str) -> Script:
+    """Add a final sample in which the replicas have converged."""
     script.sample(100, len(keys) or 1)
     return script
 
 
 def test_a_stale_read_of_another_client_is_sequential_and_not_linearizable() -> None:
-    script = settled(Script())
+    script = converged(Script())
     script.write("c1", "k", 0, 1)
     new = script.write("c1", "k", 2, 3)
     script.read("c2", "k", 4, 5, "c1:1")
@@ -58,7 +58,7 @@ def test_a_stale_read_of_another_client_is_sequential_and_not_linearizable() -> 
 
 def test_crossed_writes_are_causal_and_not_sequential() -> None:
     """Two clients write one key each and find nothing in the other's (Dekker)."""
-    script = settled(Script())
+    script = converged(Script())
     script.write("c1", "x", 0, 1)
     script.write("c2", "y", 0, 1)
     script.read("c1", "y", 2, 3)
@@ -75,12 +75,12 @@ def test_crossed_writes_are_causal_and_not_sequential() -> None:
     assert found.ladder.broke == "Sequential"
     (witness,) = found.findings["sequential"].witnesses
     assert set(witness.operations) == {0, 1, 2, 3}
-    assert "each of these comes before the next" in witness.words
+    assert "each must precede the next" in witness.words
 
 
-def test_a_missed_cause_breaks_causality_and_no_guarantee_of_one_session() -> None:
-    """Three clients: what the third can have known of went through the second."""
-    script = settled(Script(register=False))
+def test_a_missed_dependency_violates_causality_but_no_session_guarantee() -> None:
+    """The third client depends on the first only through the second."""
+    script = converged(Script(register=False))
     script.write("c1", "x", 0, 1)
     script.write("c1", "y", 2, 3)
     script.read("c2", "y", 4, 5, "c1:2")
@@ -98,8 +98,8 @@ def test_a_missed_cause_breaks_causality_and_no_guarantee_of_one_session() -> No
     )
 
 
-def test_the_witness_of_a_guarantee_tells_how_the_session_knew() -> None:
-    script = settled(Script(register=False))
+def test_a_session_witness_shows_how_the_session_knew_of_the_write() -> None:
+    script = converged(Script(register=False))
     script.write("c1", "x", 0, 1, node="n1")
     script.write("c1", "y", 2, 3, node="n1")
     script.read("c2", "y", 4, 5, "c1:2", node="n3")
@@ -112,7 +112,7 @@ def test_the_witness_of_a_guarantee_tells_how_the_session_knew() -> None:
     )
 
 
-def test_a_sibling_may_be_replaced_by_who_had_read_it_and_by_nobody_else() -> None:
+def test_a_sibling_may_be_replaced_only_by_a_writer_that_read_it() -> None:
     for based_on, broken in ((["c1:1"], 0), ([], 1)):
         script = Script(register=False)
         script.write("c1", "k", 0, 1)
@@ -122,10 +122,10 @@ def test_a_sibling_may_be_replaced_by_who_had_read_it_and_by_nobody_else() -> No
 
 
 @pytest.mark.parametrize(("idempotent", "broken"), [(False, 0), (True, 1)])
-def test_a_write_that_was_sent_again_may_replace_a_later_one_unless_it_counts_once(
+def test_a_retried_write_may_replace_a_later_one_unless_retries_are_idempotent(
     idempotent: bool, broken: int
 ) -> None:
-    """It has a timestamp from each time; readers saw it before the write between them."""
+    """Each attempt has its own timestamp; the write is read before and after the other one."""
     script = Script(promises=replace(LAST_WRITE_WINS, idempotent=idempotent, causal=True))
     script.write("c1", "k", 0, 100, repeats=1)
     script.write("c2", "k", 20, 30)
@@ -136,7 +136,7 @@ def test_a_write_that_was_sent_again_may_replace_a_later_one_unless_it_counts_on
         assert check(name, script.history).violations == broken, name
 
 
-def test_under_last_write_wins_the_higher_timestamp_may_stand() -> None:
+def test_under_last_write_wins_the_higher_timestamp_may_win() -> None:
     for timestamp_ns, broken in ((5, 1), (50, 0)):
         script = Script(register=False, promises=LAST_WRITE_WINS)
         script.write("c2", "k", 0, 1)
@@ -148,7 +148,7 @@ def test_under_last_write_wins_the_higher_timestamp_may_stand() -> None:
         assert check("read-your-writes", script.history).violations == broken
 
 
-def test_overlapping_operations_of_a_client_bind_each_other_to_nothing() -> None:
+def test_overlapping_operations_of_a_client_are_unordered() -> None:
     script = Script()
     script.write("c1", "k", 0, 5)
     script.read("c1", "k", 3, 9)
@@ -156,7 +156,7 @@ def test_overlapping_operations_of_a_client_bind_each_other_to_nothing() -> None
         assert check(name, script.history).violations == 0
 
 
-def test_an_unknown_write_binds_nothing_that_its_client_does_later() -> None:
+def test_an_indefinite_write_does_not_constrain_later_operations_of_its_client() -> None:
     script = Script()
     script.write("c1", "k", 0, 1, outcome=UNKNOWN)
     script.read("c1", "k", 2, 3)
@@ -165,7 +165,7 @@ def test_an_unknown_write_binds_nothing_that_its_client_does_later() -> None:
         assert check(name, script.history).violations == 0
 
 
-def test_a_delete_that_may_have_come_later_excuses_a_read_of_nothing() -> None:
+def test_a_possibly_later_delete_explains_an_empty_read() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 1)
     script.read("c1", "k", 4, 5)
@@ -175,7 +175,7 @@ def test_a_delete_that_may_have_come_later_excuses_a_read_of_nothing() -> None:
     assert check("read-your-writes", script.history).violations == 0
 
 
-def test_a_delete_that_was_purged_is_missed_by_nobody_but_who_reads_what_it_had_read() -> None:
+def test_a_purged_delete_is_missed_only_by_a_read_of_the_deleted_version() -> None:
     for purged_ms, got, broken in ((20, (), 0), (20, ("c2:1",), 0), (20, ("c1:1",), 1),
                                    (60, ("c2:1",), 1)):  # fmt: skip
         script = Script(register=False)
@@ -190,7 +190,7 @@ def test_a_delete_that_was_purged_is_missed_by_nobody_but_who_reads_what_it_had_
             assert bool(check(name, script.history).violations) == broken, (name, purged_ms, got)
 
 
-def test_what_a_purged_delete_had_not_read_stays_though_its_writer_knew_of_later_writes() -> None:
+def test_a_version_that_a_purged_delete_had_not_read_may_survive() -> None:
     script = Script(register=False)
     kept = script.write("c1", "k", 0, 1)
     later = script.write("c1", "other", 2, 3)
@@ -205,7 +205,7 @@ def test_what_a_purged_delete_had_not_read_stays_though_its_writer_knew_of_later
     ("written", "read", "attempts", "promised"),
     [("n1", "n1", 1, True), ("n1", "n2", 1, False), ("n1", "n1", 2, False)],
 )
-def test_causality_is_promised_to_a_client_that_stays_with_one_node(
+def test_causality_is_guaranteed_to_a_client_that_stays_with_one_node(
     written: str, read: str, attempts: int, promised: bool
 ) -> None:
     script = Script(promises=replace(SIBLINGS, causal=True))
@@ -230,18 +230,18 @@ def test_an_unknown_write_that_a_client_read_does_not_hide_its_own_write() -> No
 def test_a_refusal_that_no_order_explains_is_not_sequential(
     written: str | None, expected: str | None
 ) -> None:
-    """Only c1 uses the key, and is told that it does not hold what c1 left there."""
+    """Only c1 uses the key, but its compare-and-set on the value that it left is refused."""
     script = Script()
     if written is not None:
         script.write("c1", "k", 0, 1, value=written)
     script.write("c1", "k", 2, 3, SWAP, outcome=FAIL, error="Conflict", expected=expected)
     script.read("c2", "other", 2, 3)
     assert check("sequential", script.history).verdict is Verdict.UNKNOWN
-    script.write("c2", "k", 0, 1)  # now one does
+    script.write("c2", "k", 0, 1)  # now an order exists
     assert check("sequential", script.history).verdict is Verdict.VALID
 
 
-def test_sequential_agrees_with_every_order_tried() -> None:
+def test_sequential_check_agrees_with_brute_force() -> None:
     rng, found = Random(3), Counter[tuple[bool, Verdict]]()
     for number in range(2_000):
         swaps = 0.4 if number % 2 else 0.0
@@ -272,7 +272,7 @@ def random_versions(rng: Random, promises: Promises) -> History:
             write_id = script.write(client, key, start, end, kind, outcome=outcome, based_on=some)
             written[key].append(write_id)
     stamps: dict[str, int] = {}
-    for version in (version for each in script.history.operations for version in each.seen):
+    for version in (version for op in script.history.operations for version in op.seen):
         version.timestamp_ns = stamps.setdefault(version.write_id, rng.randrange(100))
     return script.history
 
@@ -294,16 +294,16 @@ def test_no_check_passes_where_a_weaker_one_fails(promises: Promises) -> None:
         assert found["causal"].violations or not {*broken_guarantees(view)}, history
         worst = Verdict.VALID
         for names in (GUARANTEES, ("causal",), ("sequential",), ("linearizability",)):
-            mine = {found[name].verdict for name in names}
-            assert worst is not Verdict.VIOLATED or Verdict.VALID not in mine, (names, history)
-            worst = Verdict.VIOLATED if Verdict.VIOLATED in mine else worst
+            of_level = {found[name].verdict for name in names}
+            assert worst is not Verdict.VIOLATED or Verdict.VALID not in of_level, (names, history)
+            worst = Verdict.VIOLATED if Verdict.VIOLATED in of_level else worst
         if promises is REGISTER and operations < 9 and brute_force(history.operations):
             assert worst is not Verdict.VIOLATED, history
         broke.update(name for name, finding in found.items() if finding.violations)
     assert all(broke[name] > 1 for name in ORDER), broke
 
 
-def test_the_ladder_of_single_copies_and_of_siblings() -> None:
+def test_strongest_model_of_a_register_and_of_a_store_with_siblings() -> None:
     ladder = analyse(valid_register(Random(2))).ladder
     assert (ladder.strongest, ladder.broke) == ("Linearizable", None)
     ladder = analyse(valid_leaderless(Random(2))).ladder

@@ -1,4 +1,4 @@
-"""Reads that missed what their quorum was bound to see."""
+"""The freshness check: reads that miss a write although their quorums overlap."""
 
 from dataclasses import replace
 from random import Random
@@ -23,7 +23,7 @@ from tests.support.histories import (
 )
 
 
-def judge(history: History) -> Finding:
+def check_freshness(history: History) -> Finding:
     return freshness.CHECK.judge(View(history))
 
 
@@ -31,12 +31,12 @@ def quorum(**changes: Any) -> Script:
     return Script(register=False, promises=replace(SIBLINGS, **changes))
 
 
-def test_a_read_that_misses_an_acknowledged_write_is_named_with_it() -> None:
+def test_a_read_that_misses_an_acknowledged_write_is_reported_with_that_write() -> None:
     script = quorum()
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 20, 30, based_on=["c1:1"], node="n2", replicas=["n2"])
     script.read("c3", "k", 40, 45, "c1:1", node="n4", replicas=["n4", "n5"])
-    finding = judge(script.history)
+    finding = check_freshness(script.history)
     assert finding.verdict is Verdict.VIOLATED
     assert finding.promised
     (witness,) = finding.witnesses
@@ -45,24 +45,24 @@ def test_a_read_that_misses_an_acknowledged_write_is_named_with_it() -> None:
     assert "R=2 and W=2 of N=3" in witness.words
 
 
-def test_a_version_whose_writer_knew_of_the_write_will_do() -> None:
+def test_a_version_that_descends_from_the_write_is_fresh() -> None:
     script = quorum()
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 20, None, based_on=["c1:1"], outcome=Outcome.UNKNOWN)
     script.write("c3", "k", 30, 35, based_on=["c2:1"])
     script.read("c4", "k", 40, 45, "c3:1")
-    assert judge(script.history).verdict is Verdict.VALID
+    assert check_freshness(script.history).verdict is Verdict.VALID
 
 
-def test_a_sibling_does_not_stand_in_for_another() -> None:
+def test_one_sibling_does_not_substitute_for_another() -> None:
     script = quorum()
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 5, 15)
     script.read("c3", "k", 20, 25, "c2:1")
-    assert judge(script.history).violations == 1
+    assert check_freshness(script.history).violations == 1
 
 
-def test_a_compare_and_set_replaces_what_made_its_condition_true() -> None:
+def test_a_compare_and_set_replaces_the_version_that_it_expected() -> None:
     """Its client need not have read the delete: the condition says that the key was missing."""
     for deleted_ms, verdict in ((20, Verdict.VALID), (50, Verdict.VIOLATED)):
         script = quorum()
@@ -71,28 +71,28 @@ def test_a_compare_and_set_replaces_what_made_its_condition_true() -> None:
         script.write("c3", "k", 30, 40, SWAP)
         script.read("c4", "k", 60, 65, "c3:1")
         script.final("k", "c3:1")
-        assert judge(script.history).verdict is verdict
+        assert check_freshness(script.history).verdict is verdict
         assert conflicts.CHECK.judge(View(script.history)).verdict is verdict
 
 
-def test_a_purged_delete_is_not_missed_nor_what_it_had_read() -> None:
+def test_a_read_misses_neither_a_purged_delete_nor_the_deleted_version() -> None:
     for purged_ms, missed in ((38, 0), (60, 1)):
         script = quorum()
         script.write("c1", "k", 0, 10)
         delete = script.write("c2", "k", 20, 30, DELETE, based_on=["c1:1"], outcome=Outcome.UNKNOWN)
         script.event(purged_ms, "n1", "tombstone_purged", key="k", write_ids=[delete])
         script.read("c3", "k", 40, 45)
-        assert judge(script.history).violations == missed
+        assert check_freshness(script.history).violations == missed
 
 
-def test_a_value_that_was_deleted_and_is_back_is_a_delete_missed() -> None:
+def test_a_resurrected_value_counts_as_a_missed_delete() -> None:
     for durable in (True, False):
         script = quorum(durable=durable)
         script.write("c1", "k", 0, 10)
         delete = script.write("c2", "k", 20, 30, DELETE, based_on=["c1:1"])
         script.event(38, "n1", "tombstone_purged", key="k", write_ids=[delete])
         script.read("c3", "k", 40, 45, "c1:1")
-        finding = judge(script.history)
+        finding = check_freshness(script.history)
         assert finding.violations == 1
         assert finding.promised is durable
 
@@ -102,7 +102,7 @@ def test_a_write_that_ended_while_the_read_ran_need_not_be_seen() -> None:
     script.write("c1", "k", 0, 10)
     script.read("c2", "k", 10, 12)
     script.read("c3", "k", 5, 12)
-    assert judge(script.history).verdict is Verdict.VALID
+    assert check_freshness(script.history).verdict is Verdict.VALID
 
 
 @pytest.mark.parametrize(
@@ -114,14 +114,14 @@ def test_a_write_that_ended_while_the_read_ran_need_not_be_seen() -> None:
         (2, {"fallbacks": ["n4"]}, 1),
     ],
 )
-def test_reads_whose_quorum_need_not_overlap_with_a_write_are_not_judged(
+def test_reads_whose_quorum_need_not_overlap_with_a_write_are_not_checked(
     asked: int, fields: dict[str, object], judged: int
 ) -> None:
     script = quorum(r=asked, w=asked)
     script.write("c1", "k", 0, 10)
     script.read("c2", "k", 20, 25, **fields)
     script.read("c2", "k", 30, 35, "c1:1")
-    finding = judge(script.history)
+    finding = check_freshness(script.history)
     assert finding.coverage.judged == judged
     assert finding.verdict is (Verdict.VALID if judged else Verdict.UNKNOWN)
 
@@ -130,68 +130,68 @@ def test_a_read_of_all_sees_even_what_one_replica_acknowledged() -> None:
     script = quorum(r=1, w=1)
     script.write("c1", "k", 0, 10)
     script.read("c2", "k", 20, 25, consistency="all")
-    assert judge(script.history).violations == 1
+    assert check_freshness(script.history).violations == 1
 
 
 @pytest.mark.parametrize(("asked", "violations"), [(1, 0), (2, 1)])
-def test_new_owners_need_not_have_what_fewer_than_the_settings_ask_for_had(
+def test_new_replicas_need_not_have_a_write_below_the_configured_quorum(
     asked: int, violations: int
 ) -> None:
     script = quorum()
     script.write("c1", "k", 0, 10, replicas_asked=asked)
     script.history.faults.append(FaultRecord(1, "leave", "remove n1", at(20), at(20), at(25)))
     script.read("c2", "k", 30, 35, consistency="all")
-    assert judge(script.history).violations == violations
+    assert check_freshness(script.history).violations == violations
 
 
-def test_last_write_wins_is_judged_by_time_and_promises_nothing() -> None:
+def test_last_write_wins_is_checked_by_real_time_and_guarantees_nothing() -> None:
     script = Script(register=False, promises=LAST_WRITE_WINS)
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 20, 30)
     script.read("c3", "k", 40, 45, "c2:1")
     script.read("c3", "k", 50, 55, "c1:1")
-    finding = judge(script.history)
+    finding = check_freshness(script.history)
     assert finding.violations == 1
     assert not finding.promised
 
 
-def test_a_stale_read_of_a_leader_is_caught_but_a_local_one_is_not_judged() -> None:
+def test_a_stale_read_of_a_leader_is_caught_but_a_local_one_is_not_checked() -> None:
     script = Script()
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 20, 30)
     script.read("c3", "k", 40, 45, "c1:1", consistency="local")
     script.read("c4", "k", 40, 45, "c1:1")
-    finding = judge(script.history)
+    finding = check_freshness(script.history)
     assert finding.violations == 1
     assert finding.witnesses[0].operations == [1, 3]
 
 
 def test_nothing_is_found_in_valid_histories() -> None:
     for seed in range(300):
-        assert judge(valid_leaderless(Random(seed))).violations == 0, seed
-        assert judge(valid_register(Random(seed))).violations == 0, seed
+        assert check_freshness(valid_leaderless(Random(seed))).violations == 0, seed
+        assert check_freshness(valid_register(Random(seed))).violations == 0, seed
 
 
 def test_every_planted_miss_is_found() -> None:
-    """Take from a read what it had to return: the newest acknowledged version of its key."""
+    """Remove the newest acknowledged version of its key from the result of a read."""
     planted = 0
     for seed in range(300):
         history = valid_leaderless(Random(seed))
         for read in history.operations:
             acknowledged = {
-                each.write_id
-                for each in history.operations
-                if each.outcome is Outcome.OK
-                and each.key == read.key
-                and each.write_id is not None
-                and each.complete_ns is not None
-                and each.complete_ns < read.invoke_ns
+                op.write_id
+                for op in history.operations
+                if op.outcome is Outcome.OK
+                and op.key == read.key
+                and op.write_id is not None
+                and op.complete_ns is not None
+                and op.complete_ns < read.invoke_ns
             }
             returned = {version.write_id for version in read.seen}
             if len(returned) == 1 and returned <= acknowledged:
                 planted += 1
                 read.seen = seen()
-                finding = judge(history)
+                finding = check_freshness(history)
                 assert finding.violations == 1, seed
                 assert read.index in finding.witnesses[0].operations, seed
                 break

@@ -1,4 +1,4 @@
-"""Zones and search against the slow and obvious judge, against each other, and in words."""
+"""Zones and search against a brute-force oracle and against each other, and their witnesses."""
 
 from dataclasses import replace
 from random import Random
@@ -36,7 +36,7 @@ def check(history: History) -> Finding:
     return linearizability.CHECK.judge(View(history))
 
 
-def holds(history: History) -> bool:
+def is_linearizable(history: History) -> bool:
     finding = check(history)
     assert finding.violations == 0 or finding.verdict is Verdict.VIOLATED
     return finding.violations == 0
@@ -46,24 +46,24 @@ def by_search(history: History) -> bool:
     view = View(history)
     found = registers(view)
     return not found.impossible_count and all(
-        searched(view, operations).verdict is Verdict.VALID
+        search_key(view, operations).verdict is Verdict.VALID
         for operations in found.operations.values()
     )
 
 
-def searched(view: View, operations: list[Operation]) -> Order:
-    ordered = sorted(operations, key=lambda each: (each.invoke_ns, each.index))
+def search_key(view: View, operations: list[Operation]) -> Order:
+    ordered = sorted(operations, key=lambda op: (op.invoke_ns, op.index))
     steps, model = steps_of(view, ordered)
     return search(steps, model, Budget())
 
 
-def test_zones_agree_with_every_order_tried() -> None:
+def test_zones_agree_with_brute_force() -> None:
     rng, verdicts = Random(5), {True: 0, False: 0}
     for _ in range(3_000):
         history = random_register(rng, operations=rng.randint(1, 9))
         expected = brute_force(history.operations)
         verdicts[expected] += 1
-        assert holds(history) is expected, history.operations
+        assert is_linearizable(history) is expected, history.operations
     assert min(verdicts.values()) > 500, verdicts
 
 
@@ -75,11 +75,11 @@ def test_zones_agree_with_the_search() -> None:
             change_a_read(rng, history)
         expected = by_search(history)
         verdicts[expected] += 1
-        assert holds(history) is expected, seed
+        assert is_linearizable(history) is expected, seed
     assert min(verdicts.values()) > 60, verdicts
 
 
-def test_the_search_agrees_with_every_order_tried() -> None:
+def test_the_search_agrees_with_brute_force() -> None:
     rng, verdicts = Random(7), {True: 0, False: 0}
     for _ in range(3_000):
         history = random_register(rng, operations=rng.randint(2, 8), keys=1, swaps=0.6)
@@ -92,12 +92,12 @@ def test_the_search_agrees_with_every_order_tried() -> None:
 
 
 def change_a_read(rng: Random, history: History) -> None:
-    """Let a read return another write of its key, near or far."""
-    read = rng.choice([each for each in history.operations if each.kind is GET and each.seen])
+    """Make a read return a random write of its key."""
+    read = rng.choice([op for op in history.operations if op.kind is GET and op.seen])
     before = [
-        each.write_id
-        for each in history.operations
-        if each.key == read.key and each.write_id and each.outcome is not FAIL
+        op.write_id
+        for op in history.operations
+        if op.key == read.key and op.write_id and op.outcome is not FAIL
     ]
     read.seen = seen(rng.choice(before))
 
@@ -113,11 +113,11 @@ def test_generated_compare_and_sets_are_linearizable() -> None:
         assert finding.verdict is Verdict.VALID, (seed, finding.witnesses)
 
 
-def test_a_final_read_of_the_past_is_caught_among_compare_and_sets() -> None:
+def test_a_stale_final_read_is_caught_among_compare_and_sets() -> None:
     caught = 0
     for seed in range(60):
         history = valid_register(Random(seed), swaps=0.4, keys=1)
-        puts = [each for each in history.operations if each.kind is PUT and each.outcome is OK]
+        puts = [op for op in history.operations if op.kind is PUT and op.outcome is OK]
         if not puts or (puts[0].complete_ns or 0) >= puts[-1].invoke_ns:
             continue
         last = history.operations[-1]
@@ -137,23 +137,23 @@ def test_touching_intervals_overlap() -> None:
         old = script.write("c1", "k", 0, 1)
         new = script.write("c2", "k", 2, 3)
         script.read("c3", "k", 3, 4, old if first else new)
-        assert holds(script.history), (first, second)
+        assert is_linearizable(script.history), (first, second)
     script = Script()
     old, new = script.write("c1", "k", 0, 1), script.write("c2", "k", 2, 3)
     read = script.read("c3", "k", 3, 4, old)
     read.invoke_ns += 1
-    assert not holds(script.history)
+    assert not is_linearizable(script.history)
     assert new in check(script.history).witnesses[0].words
 
 
-def test_unknown_writes_may_act_late_or_never_but_not_after_they_were_read() -> None:
+def test_indefinite_writes_take_effect_late_or_never_but_not_after_their_first_read() -> None:
     script = Script()
     script.write("c1", "k", 0, 5, outcome=UNKNOWN)
     script.read("c2", "k", 100, 101)
     script.read("c2", "k", 200, 201, "c1:1")
-    assert holds(script.history)
+    assert is_linearizable(script.history)
     script.read("c2", "k", 300, 301)
-    assert not holds(script.history)
+    assert not is_linearizable(script.history)
 
 
 def test_a_delete_is_read_by_its_tombstone() -> None:
@@ -161,15 +161,15 @@ def test_a_delete_is_read_by_its_tombstone() -> None:
     put = script.write("c1", "k", 0, 1)
     delete = script.write("c1", "k", 2, 3, DELETE)
     script.read("c2", "k", 4, 5, seen=seen(delete, tombstone=True))
-    assert holds(script.history)
+    assert is_linearizable(script.history)
     script.read("c2", "k", 6, 7, put)
     finding = check(script.history)
     assert finding.verdict is Verdict.VIOLATED
     assert "c1:2 (delete) had been acknowledged at 0.003 s" in finding.witnesses[0].words
 
 
-def test_the_witness_of_a_stale_read_is_a_story() -> None:
-    """A paused leader answers a read that a later leader had already made old."""
+def test_the_witness_of_a_stale_read_names_its_operations_and_causes() -> None:
+    """A paused leader returns a value that a later leader has already overwritten."""
     script = Script()
     script.role(-900, "n1", "leader", 2, "n1")
     script.role(3_000, "n4", "leader", 3, "n4")
@@ -197,7 +197,7 @@ def test_the_witness_of_a_stale_read_is_a_story() -> None:
     ]
 
 
-def test_the_witness_tells_that_a_quorum_did_not_meet() -> None:
+def test_the_witness_reports_that_the_quorums_did_not_overlap() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 1, node="n1", replicas=["n1", "n2"])
     script.write("c2", "k", 2, 3, node="n3", replicas=["n3"])
@@ -209,7 +209,7 @@ def test_the_witness_tells_that_a_quorum_did_not_meet() -> None:
     assert "acknowledged by n3 alone at 0.003 s" in witness.words
     explain(view, witness)
     assert witness.causes == [
-        "None of the nodes asked had acknowledged c2:1; n3 had, by 0.003 s.",
+        "None of the queried replicas had acknowledged c2:1; n3 had, by 0.003 s.",
     ]
 
 
@@ -225,7 +225,7 @@ def test_a_value_that_comes_back_names_four_operations() -> None:
     assert "had been read by c3 at 0.004 s" in witness.words
 
 
-def test_weak_reads_break_no_promise() -> None:
+def test_weak_reads_violate_no_guarantee() -> None:
     script = Script()
     old, new = script.write("c1", "k", 0, 1), script.write("c1", "k", 2, 3)
     weak = script.read("c2", "k", 4, 5, old, consistency="local")
@@ -234,7 +234,7 @@ def test_weak_reads_break_no_promise() -> None:
     assert finding.verdict is Verdict.VIOLATED
     assert not finding.promised
     explain(view, finding.witnesses[0])
-    assert finding.witnesses[0].causes == ["The read asked for consistency 'local'."]
+    assert finding.witnesses[0].causes == ["The read requested consistency 'local'."]
     strong = script.read("c2", "k", 6, 7, old, consistency="linearizable")
     finding = check(script.history)
     assert finding.promised
@@ -247,7 +247,7 @@ def test_weak_reads_break_no_promise() -> None:
     assert not check(script.history).promised
 
 
-def test_siblings_are_no_register_and_the_rest_is_still_judged() -> None:
+def test_siblings_violate_the_register_model_and_other_reads_are_still_checked() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 5)
     script.write("c2", "k", 1, 4)
@@ -258,7 +258,7 @@ def test_siblings_are_no_register_and_the_rest_is_still_judged() -> None:
     assert finding.witnesses[0].operations == [0, 1, 2]
 
 
-def test_the_search_keeps_its_bounds_and_calls_it_unknown() -> None:
+def test_the_search_returns_unknown_at_its_limits() -> None:
     """Compare-and-sets of which none can be placed: the worst case of any search."""
     script = Script()
     for number in range(40):
@@ -278,7 +278,7 @@ def test_the_search_keeps_its_bounds_and_calls_it_unknown() -> None:
     assert budget.steps > 1_000_000
 
 
-def test_a_lost_compare_and_set_is_told_with_what_the_key_held() -> None:
+def test_the_witness_of_a_lost_compare_and_set_shows_the_value_of_the_key() -> None:
     script = Script()
     script.write("c1", "k", 0, 1, value="a")
     script.write("c2", "k", 2, 3, SWAP, expected="a", value="b")
@@ -287,31 +287,31 @@ def test_a_lost_compare_and_set_is_told_with_what_the_key_held() -> None:
     assert witness.operations == [2]
     assert witness.words == (
         "c3:1 (compare-and-set from 'a' to 'c') was acknowledged by n3 in term 2 at 0.005 s, and "
-        "no order of the operations on k until then explains it. Everything before has such an "
-        "order; it ends with c2:1 (compare-and-set to 'b')."
+        "no order of the operations on k up to that point explains it. The earlier operations "
+        "have a valid order, which ends with c2:1 (compare-and-set to 'b')."
     )
 
 
-def test_a_refused_compare_and_set_must_have_had_a_reason() -> None:
+def test_a_compare_and_set_must_not_be_refused_if_the_value_matches() -> None:
     script = Script()
     script.write("c1", "k", 0, 1, value="a")
     script.write("c2", "k", 2, 3, SWAP, expected="a", value="b", outcome=FAIL, error="Conflict")
     finding = check(script.history)
     assert finding.verdict is Verdict.VIOLATED
-    assert "c2 was refused" in finding.witnesses[0].words
-    script.history.operations[-1].attempts = 2  # an earlier attempt may have won unheard
+    assert "c2's compare-and-set of k from 'a' to 'b' was refused" in finding.witnesses[0].words
+    script.history.operations[-1].attempts = 2  # an earlier attempt may have succeeded
     assert check(script.history).violations == 0
 
 
-def test_an_unread_unknown_put_may_feed_a_compare_and_set() -> None:
+def test_an_unread_indefinite_put_may_explain_a_compare_and_set() -> None:
     script = Script()
     script.write("c1", "k", 0, 5, value="a", outcome=UNKNOWN)
     script.write("c2", "k", 100, 101, SWAP, expected="a", value="b")
     script.read("c3", "k", 102, 103, "c2:1")
-    assert holds(script.history)
+    assert is_linearizable(script.history)
 
 
-def test_a_search_finds_the_order_that_it_returns() -> None:
+def test_the_search_returns_the_order_that_it_found() -> None:
     steps = [
         Step(0, 10, Action("write", 0)),
         Step(1, 9, Action("cas", ("a", 1))),
@@ -334,18 +334,18 @@ def test_times_too_wide_for_shifting_are_ranked() -> None:
     assert exclusions(clusters).tolist() == [[0, 1], [2, 3]]
 
 
-def test_a_write_id_used_twice_makes_no_pass() -> None:
+def test_a_duplicate_write_id_makes_the_verdict_unknown() -> None:
     script = Script()
     script.write("c1", "k", 0, 1)
     script.write("c1", "k", 2, 3)
     script.history.operations[1].write_id = "c1:1"
     finding = check(script.history)
     assert finding.verdict is Verdict.UNKNOWN
-    assert "repeats or lacks a write id" in finding.coverage.notes[0]
+    assert "has a missing or duplicate write id" in finding.coverage.notes[0]
 
 
-def test_one_hot_key_is_judged_whole() -> None:
-    """Nothing is searched for: that would give up long before."""
+def test_one_hot_key_is_checked_completely() -> None:
+    """Zones need no search, which would give up at this size."""
     history = valid_register(Random(3), operations=20_000, clients=16, keys=1)
     assert check(history).verdict is Verdict.VALID
 
@@ -357,14 +357,14 @@ def test_renaming_shifting_and_permuting_changes_no_verdict() -> None:
         expected = check(history)
         moved = random_register(Random(seed), operations=10)
         names = {f"c{number}": f"z{9 - number}" for number in range(10)}
-        for each in moved.operations:
-            each.client = names[each.client]
-            each.write_id = each.write_id and renamed(each.write_id, names)
-            for version in each.seen:
+        for op in moved.operations:
+            op.client = names[op.client]
+            op.write_id = op.write_id and renamed(op.write_id, names)
+            for version in op.seen:
                 version.write_id = renamed(version.write_id, names)
             for name in ("intended_ns", "invoke_ns", "complete_ns"):
-                value = getattr(each, name)
-                setattr(each, name, value and value + at(12_345))
+                value = getattr(op, name)
+                setattr(op, name, value and value + at(12_345))
         rng.shuffle(moved.operations)
         found = check(moved)
         assert (found.verdict, found.violations) == (expected.verdict, expected.violations), seed
@@ -376,19 +376,19 @@ def renamed(write_id: str, names: dict[str, str]) -> str:
 
 
 def test_every_witness_is_a_proof_by_itself() -> None:
-    """The operations it names, and nothing else, fit no order: at most four of them."""
+    """The operations of a witness, at most four, are not linearizable on their own."""
     rng, judged = Random(8), 0
     for _ in range(1_500):
         history = random_register(rng, operations=rng.randint(3, 16))
         for witness in check(history).witnesses:
             assert 1 <= len(witness.operations) <= 4
             named = [history.operations[index] for index in witness.operations]
-            returned = {version.write_id for each in named for version in each.seen}
-            # That the values which were read had been written at all is no secret.
+            returned = {version.write_id for op in named for version in op.seen}
+            # The writes of the returned values may be assumed to exist.
             known = [
-                replace(each, outcome=UNKNOWN, complete_ns=None)
-                for each in history.operations
-                if each.write_id in returned and each not in named
+                replace(op, outcome=UNKNOWN, complete_ns=None)
+                for op in history.operations
+                if op.write_id in returned and op not in named
             ]
             assert not brute_force([*named, *known]), witness.words
             judged += 1

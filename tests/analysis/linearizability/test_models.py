@@ -1,4 +1,4 @@
-"""Zones in columns, the general search and its models, against the slow and obvious judges."""
+"""Columnar zones, the general search and its models, against brute-force oracles."""
 
 import os
 from collections.abc import Sequence
@@ -32,21 +32,21 @@ FIRST_SEED = int(os.environ.get("CHECKER_SEED", "1"))
 
 
 def columns_of(history: History) -> RegisterColumns:
-    """Return the operations that a register is judged by, as the loader numbers them."""
+    """Return the operations to check, numbered as the loader numbers them."""
     keys: dict[str, int] = {}
     values: dict[str, int] = {}
 
-    def numbered(each: Any) -> tuple[int, int, bool, int, int]:
-        write = each.kind is not GET
-        write_id = each.write_id if write else each.seen[0].write_id if each.seen else None
+    def numbered(op: Any) -> tuple[int, int, bool, int, int]:
+        write = op.kind is not GET
+        write_id = op.write_id if write else op.seen[0].write_id if op.seen else None
         value = INITIAL_VALUE if write_id is None else values.setdefault(write_id, len(values))
-        ended = NEVER if each.outcome is UNKNOWN or each.complete_ns is None else each.complete_ns
-        return keys.setdefault(each.key, len(keys)), value, write, each.invoke_ns, ended
+        ended = NEVER if op.outcome is UNKNOWN or op.complete_ns is None else op.complete_ns
+        return keys.setdefault(op.key, len(keys)), value, write, op.invoke_ns, ended
 
     return RegisterColumns.of(
-        numbered(each)
-        for each in history.operations
-        if each.outcome is OK or (each.kind is not GET and each.outcome is not FAIL)
+        numbered(op)
+        for op in history.operations
+        if op.outcome is OK or (op.kind is not GET and op.outcome is not FAIL)
     )
 
 
@@ -54,23 +54,23 @@ def calls_of(history: History) -> Calls:
     return Calls(
         [
             Call(
-                each.client,
-                "read" if each.kind is GET else "write",
-                None if each.kind is GET else each.write_id,
-                (each.seen[0].write_id if each.seen else None) if each.kind is GET else UNREAD,
-                each.key,
-                each.invoke_ns,
-                None if each.outcome is UNKNOWN else each.complete_ns,
-                each.outcome,
-                each.index + 1,
+                op.client,
+                "read" if op.kind is GET else "write",
+                None if op.kind is GET else op.write_id,
+                (op.seen[0].write_id if op.seen else None) if op.kind is GET else UNREAD,
+                op.key,
+                op.invoke_ns,
+                None if op.outcome is UNKNOWN else op.complete_ns,
+                op.outcome,
+                op.index + 1,
             )
-            for each in history.operations
+            for op in history.operations
         ]
     )
 
 
 def by_search(history: History) -> bool:
-    """Judge by the general search, kept from taking the shorter way of zones."""
+    """Check with the general search, bypassing the zone algorithm."""
     calls = calls_of(history)
     extra = Call("x", "refused", ("never", "never"), UNREAD, "other", 0, 1, FAIL, 0)
     calls.calls.append(extra)
@@ -79,7 +79,7 @@ def by_search(history: History) -> bool:
     return finding.verdict is Verdict.VALID
 
 
-def test_zones_in_columns_agree_with_every_order_tried() -> None:
+def test_zones_in_columns_agree_with_brute_force() -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
     for _ in range(SAMPLES):
         history = random_register(
@@ -97,33 +97,33 @@ def test_zones_in_columns_agree_with_the_general_search() -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
     for _ in range(SAMPLES // 10):
         history = random_register(rng, operations=64, span=300, keys=rng.randint(1, 4))
-        mend(rng, history)
+        make_reads_plausible(rng, history)
         expected = by_search(history)
         verdicts[expected] += 1
         assert (not contradictions(columns_of(history)).rows) is expected
     assert min(verdicts.values()) > SAMPLES // 80, verdicts
 
 
-def mend(rng: Random, history: History) -> None:
-    """Let most reads return what is likely, or a long history is never right."""
+def make_reads_plausible(rng: Random, history: History) -> None:
+    """Make most reads return the latest write; otherwise a long history is never valid."""
     keep = rng.random() < 0.5
     for read in history.operations:
         if read.kind is not GET or (keep and rng.random() < 0.05):
             continue
         ended = [
-            each
-            for each in history.operations
-            if each.key == read.key
-            and each.write_id
-            and each.outcome is OK
-            and (each.complete_ns or 0) < read.invoke_ns
+            op
+            for op in history.operations
+            if op.key == read.key
+            and op.write_id
+            and op.outcome is OK
+            and (op.complete_ns or 0) < read.invoke_ns
         ]
-        newest = max(ended, key=lambda each: each.invoke_ns, default=None)
+        newest = max(ended, key=lambda op: op.invoke_ns, default=None)
         read.seen = seen(newest.write_id or "") if newest else []
 
 
 @pytest.mark.parametrize("model", sorted(MODELS))
-def test_the_search_agrees_with_every_order_of_any_model(model: str) -> None:
+def test_the_search_agrees_with_brute_force_for_every_model(model: str) -> None:
     rng, verdicts = Random(FIRST_SEED), {True: 0, False: 0}
     for _ in range(max(60, SAMPLES // 10)):
         calls = random_calls(rng, model, rng.randint(2, 6))
@@ -138,20 +138,20 @@ def test_the_search_agrees_with_every_order_of_any_model(model: str) -> None:
 
 def some_order(calls: Sequence[Call], model: str) -> bool:
     """Try every subset that has all completed operations, in every order that time allows."""
-    made = MODELS[model].make(None)
-    ended = [each for each in calls if each.complete_ns is not None]
-    open_calls = [each for each in calls if each.complete_ns is None]
+    specification = MODELS[model].make(None)
+    ended = [call for call in calls if call.complete_ns is not None]
+    open_calls = [call for call in calls if call.complete_ns is None]
     for chosen in range(1 << len(open_calls)):
-        taken = [each for bit, each in enumerate(open_calls) if chosen >> bit & 1]
+        taken = [call for bit, call in enumerate(open_calls) if chosen >> bit & 1]
         for order in permutations([*ended, *taken]):
             if all(
                 later.complete_ns is None or later.complete_ns >= earlier.invoke_ns
                 for position, earlier in enumerate(order)
                 for later in order[position + 1 :]
             ):
-                state: Any = made.initial
-                for each in order:
-                    state = made.apply(state, each.action)
+                state: Any = specification.initial
+                for call in order:
+                    state = specification.apply(state, call.action)
                     if state is None:
                         break
                 if state is not None:
@@ -160,7 +160,7 @@ def some_order(calls: Sequence[Call], model: str) -> bool:
 
 
 def random_calls(rng: Random, model: str, amount: int) -> list[Call]:
-    """Return operations of ``model`` that may be right or wrong, some of them open to the end."""
+    """Return valid or invalid operations of ``model``, some of which never complete."""
     calls = []
     for number in range(amount):
         start = rng.randrange(8)
@@ -206,10 +206,10 @@ def test_valid_compare_and_sets_of_many_clients_are_decided() -> None:
         assert finding.verdict is Verdict.VALID, seed
 
 
-def test_a_read_of_a_value_that_was_gone_is_found_among_compare_and_sets() -> None:
+def test_a_stale_read_is_found_among_compare_and_sets() -> None:
     for seed in range(12):
         calls = cas_history(Random(seed), 90, 5, 0.02)
-        last = max(each.complete_ns or each.invoke_ns for each in calls)
+        last = max(call.complete_ns or call.invoke_ns for call in calls)
         calls += [
             Call("w", "write", 7, UNREAD, None, last + 1, last + 2, OK_, 900),
             Call("w", "write", 6, UNREAD, None, last + 3, last + 4, OK_, 901),
@@ -220,7 +220,7 @@ def test_a_read_of_a_value_that_was_gone_is_found_among_compare_and_sets() -> No
         assert 902 in finding.witnesses[0].operations
 
 
-def test_bounds_hold_inside_one_object_and_mean_unknown() -> None:
+def test_limits_apply_within_one_object_and_give_unknown() -> None:
     calls = [Call(f"p{n}", "add", 1 << n, UNREAD, None, 0, 1_000, OK_, n) for n in range(40)]
     calls.append(Call("r", "read", None, 3**20, None, 1, 999, OK_, 99))
     for budget in (
@@ -232,7 +232,7 @@ def test_bounds_hold_inside_one_object_and_mean_unknown() -> None:
         assert "gave up" in finding.summary
 
 
-def test_every_bad_object_is_named() -> None:
+def test_every_violating_object_is_named() -> None:
     calls = []
     for key in ("a", "b", "c"):
         calls += [
@@ -241,8 +241,8 @@ def test_every_bad_object_is_named() -> None:
         ]
     finding = judge_calls(Calls(calls), "mutex", None, Budget())
     assert (finding.violations, finding.verdict) == (3, Verdict.VIOLATED)
-    assert '3 of 3 keys fit no order: "a", "b" and "c"' in finding.coverage.notes
-    assert [each.key for each in finding.witnesses] == ["a", "b", "c"]
+    assert '3 of 3 keys are not linearizable: "a", "b" and "c"' in finding.coverage.notes
+    assert [witness.key for witness in finding.witnesses] == ["a", "b", "c"]
     assert 'process q acquired "a" (line 2)' in finding.witnesses[0].words
 
 
@@ -258,15 +258,15 @@ def test_every_bad_object_is_named() -> None:
         (("txn",), None, "multi-register"),
     ],
 )
-def test_the_model_is_told_by_the_operations(
+def test_the_model_is_inferred_from_the_operations(
     names: tuple[str, ...], result: Any, expected: str
 ) -> None:
-    calls = [Call("p", each, 1, result, None, 0, 1, OK_, 1) for each in names]
+    calls = [Call("p", name, 1, result, None, 0, 1, OK_, 1) for name in names]
     assert models_for(calls)[0] == expected
 
 
-def test_a_search_says_how_far_an_order_goes() -> None:
-    made = MODELS["register"].make(0)
+def test_a_failed_search_returns_the_longest_valid_order() -> None:
+    model = MODELS["register"].make(0)
     steps = [
         Step(call.invoke_ns, call.complete_ns, call.action)
         for call in (
@@ -274,5 +274,5 @@ def test_a_search_says_how_far_an_order_goes() -> None:
             Call("q", "read", None, 5, None, 2, 3, OK_, 2),
         )
     ]
-    order = search(steps, made, Budget())
+    order = search(steps, model, Budget())
     assert (order.verdict, order.placed) == (Verdict.VIOLATED, [0])

@@ -1,4 +1,4 @@
-"""Histories that are not linearizable: which weaker level they keep, against every order."""
+"""Weaker consistency levels of non-linearizable histories, against a brute-force oracle."""
 
 from collections import Counter
 from pathlib import Path
@@ -25,19 +25,19 @@ from tests.support.oracles.consistency_levels import (
 VALID, VIOLATED, UNKNOWN = Verdict.VALID, Verdict.VIOLATED, Verdict.UNKNOWN
 
 
-def agree(model: str, amount: int, seed: int) -> Counter[tuple[Verdict, ...]]:
-    """Compare ``amount`` histories with their definitions; return how often each ladder was met."""
-    rng, met = Random(seed), Counter[tuple[Verdict, ...]]()
+def compare_with_oracle(model: str, amount: int, seed: int) -> Counter[tuple[Verdict, ...]]:
+    """Compare ``amount`` histories with the definitions; count each combination of verdicts."""
+    rng, counts = Random(seed), Counter[tuple[Verdict, ...]]()
     for _ in range(amount):
         calls = random_calls(rng, model)
-        if not any(each.reads for each in calls):
+        if not any(call.reads for call in calls):
             continue
         linearizable, sequential = (
-            some_order(calls, model, each) for each in (in_time, in_session)
+            some_order(calls, model, relation) for relation in (in_time, in_session)
         )
         missed = {*missing(calls, model)}
         assert (judge_calls(Calls(calls), model, None).verdict is VALID) is linearizable, calls
-        found = levels_of(calls, model, dict.fromkeys(each.key for each in calls)).verdicts
+        found = levels_of(calls, model, dict.fromkeys(call.key for call in calls)).verdicts
         assert found[SEQUENTIAL] is not (VIOLATED if sequential else VALID), calls
         assert (found[CAUSAL] is VALID) is not missed, calls
         assert found[SESSIONS] is UNKNOWN or (found[SESSIONS] is VIOLATED) is ("session" in missed)
@@ -45,56 +45,56 @@ def agree(model: str, amount: int, seed: int) -> Counter[tuple[Verdict, ...]]:
         if VIOLATED in ladder:
             assert {*ladder[ladder.index(VIOLATED) :]} == {VIOLATED}, calls
         assert not linearizable or VIOLATED not in found.values(), calls
-        met[ladder] += 1
-    return met
+        counts[ladder] += 1
+    return counts
 
 
 @pytest.mark.parametrize("model", ["register", "set", "append"])
 def test_no_level_holds_where_a_weaker_one_fails(model: str) -> None:
-    met = agree(model, 300, 1)
-    assert met[VALID, VALID, VALID] > 50, met
-    assert met[VIOLATED, VIOLATED, VIOLATED] > 20, met
+    counts = compare_with_oracle(model, 300, 1)
+    assert counts[VALID, VALID, VALID] > 50, counts
+    assert counts[VIOLATED, VIOLATED, VIOLATED] > 20, counts
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("model", ["register", "set", "append"])
 def test_no_level_holds_where_a_weaker_one_fails_in_many(model: str) -> None:
-    met = agree(model, 7_000, 2)
-    assert met[VALID, VALID, VIOLATED] > 5, met
-    assert met[VALID, VIOLATED, VIOLATED] + met[UNKNOWN, VIOLATED, VIOLATED] > 5, met
+    counts = compare_with_oracle(model, 7_000, 2)
+    assert counts[VALID, VALID, VIOLATED] > 5, counts
+    assert counts[VALID, VIOLATED, VIOLATED] + counts[UNKNOWN, VIOLATED, VIOLATED] > 5, counts
 
 
 HEADER = "client,op,key,value,start,end\n"
 STALE = (
     HEADER + "a,write,x,1,1,2\na,write,x,2,3,4\nb,read,x,1,5,6\nb,read,x,2,7,8\nc,read,x,2,7,8\n"
 )
-APART = STALE.replace("c,read,x,2", "c,read,x,1")
+DIVERGED = STALE.replace("c,read,x,2", "c,read,x,1")
 
 
 @pytest.mark.parametrize(
     ("text", "level", "code", "first"),
     [
         (STALE, None, 1, "✘ FAIL  Linearizable as register: process b read 1 from"),
-        (STALE, SEQUENTIAL, 0, "✔ PASS  Sequential as register: every read fits it"),
+        (STALE, SEQUENTIAL, 0, "✔ PASS  Sequential as register: every read satisfies this level"),
         (STALE, EQUAL, 0, "✔ PASS  Equal in the end as register"),
-        (APART, EQUAL, 1, "✘ FAIL  Equal in the end as register: After all writes had ended"),
-        (APART, SEQUENTIAL, 0, "✔ PASS  Sequential as register"),
-        (STALE, "serializable", 2, "--level serializable is not for single operations, expected"),
+        (DIVERGED, EQUAL, 1, "✘ FAIL  Equal in the end as register: After all writes had ended"),
+        (DIVERGED, SEQUENTIAL, 0, "✔ PASS  Sequential as register"),
+        (STALE, "serializable", 2, "--level serializable does not apply to single operations"),
     ],
 )
-def test_what_was_promised_decides(
+def test_the_level_option_decides_the_verdict(
     text: str, level: str | None, code: int, first: str, tmp_path: Path
 ) -> None:
     path = tmp_path / "operations.csv"
     path.write_text(text)
     options = [] if level is None else ["--level", level]
-    done = CliRunner().invoke(main, ["check", str(path), *options])
-    assert (done.exit_code, done.output[: len(first)]) == (code, first)
+    result = CliRunner().invoke(main, ["check", str(path), *options])
+    assert (result.exit_code, result.output[: len(first)]) == (code, first)
     if code < 2:
-        assert "✔ session guarantees ✔ causal ✔ sequential ✘ linearizable" in done.output
+        assert "✔ session guarantees ✔ causal ✔ sequential ✘ linearizable" in result.output
 
 
-def test_what_reads_do_not_tell_is_unknown() -> None:
+def test_weaker_levels_are_unknown_if_reads_do_not_identify_their_writes() -> None:
     calls = [
         Call("a", "write", 1, UNREAD, None, 0, 1, Outcome.OK, 1),
         Call("a", "write", 2, UNREAD, None, 2, 3, Outcome.OK, 2),
@@ -103,7 +103,7 @@ def test_what_reads_do_not_tell_is_unknown() -> None:
     ]
     finding = judge_calls(Calls(calls), None, None)
     assert finding.verdict is VIOLATED
-    assert "weaker levels can't be told: some values were written more than once" in (
+    assert "weaker levels cannot be checked: some values were written more than once" in (
         finding.coverage.notes
     )
     assert judge_calls(Calls(calls), None, None, level=CAUSAL).verdict is UNKNOWN

@@ -1,7 +1,7 @@
-"""Exactly one defect put into a valid history.
+"""Plants exactly one defect in a valid history.
 
 Each function returns a changed copy and the indexes of the operations that a witness must name. The
-defect lies on a key of its own, after everything else, so that nothing else becomes wrong by it.
+defect is on its own key, after all other operations, so it causes no other violation.
 """
 
 from copy import deepcopy
@@ -16,17 +16,22 @@ def stale_read(history: History) -> tuple[History, set[int]]:
     first = _planted_write(planted, "w", start, start + 1)
     second = _planted_write(planted, "w", start + 2, start + 3)
     read = _planted_read(planted, start + 4, start + 5, first)
-    return _sealed(planted, "w", second), {first.index, second.index, read.index}
+    return _with_final_state(planted, "w", second), {first.index, second.index, read.index}
 
 
 def backward_read(history: History) -> tuple[History, set[int]]:
-    """Add two readers: one sees the new value, a later one the old; the write is under way."""
+    """Add two readers: one sees the new value, a later one the old; the write is in flight."""
     planted, start = _after_load(history)
     first = _planted_write(planted, "w", start, start + 1)
     second = _planted_write(planted, "w", start + 2, start + 9)
     early = _planted_read(planted, start + 3, start + 4, second)
     late = _planted_read(planted, start + 5, start + 6, first)
-    return _sealed(planted, "w", second), {first.index, second.index, early.index, late.index}
+    return _with_final_state(planted, "w", second), {
+        first.index,
+        second.index,
+        early.index,
+        late.index,
+    }
 
 
 def missing_read(history: History) -> tuple[History, set[int]]:
@@ -34,15 +39,15 @@ def missing_read(history: History) -> tuple[History, set[int]]:
     planted, start = _after_load(history)
     write = _planted_write(planted, "w", start, start + 1)
     read = _planted_read(planted, start + 2, start + 3, None)
-    return _sealed(planted, "w", write), {write.index, read.index}
+    return _with_final_state(planted, "w", write), {write.index, read.index}
 
 
 def phantom_read(history: History) -> tuple[History, set[int]]:
-    """Add a read of a value that nobody wrote."""
+    """Add a read of a value that no client wrote."""
     planted, start = _after_load(history)
     read = _planted_read(planted, start, start + 1, None)
     read.seen = [SeenVersion("ghost:1", value="boo")]
-    return _sealed(planted, "w", None), {read.index}
+    return _with_final_state(planted, "w", None), {read.index}
 
 
 def future_read(history: History) -> tuple[History, set[int]]:
@@ -50,7 +55,7 @@ def future_read(history: History) -> tuple[History, set[int]]:
     planted, start = _after_load(history)
     write = _planted_write(planted, "w", start + 2, start + 3)
     read = _planted_read(planted, start, start + 1, write)
-    return _sealed(planted, "w", write), {write.index, read.index}
+    return _with_final_state(planted, "w", write), {write.index, read.index}
 
 
 def failed_write_read(history: History) -> tuple[History, set[int]]:
@@ -59,7 +64,7 @@ def failed_write_read(history: History) -> tuple[History, set[int]]:
     write = _planted_write(planted, "w", start, start + 1)
     write.outcome, write.error = FAIL, "NotLeader"
     read = _planted_read(planted, start + 2, start + 3, write)
-    return _sealed(planted, "w", None), {write.index, read.index}
+    return _with_final_state(planted, "w", None), {write.index, read.index}
 
 
 def sibling_read(history: History) -> tuple[History, set[int]]:
@@ -69,22 +74,22 @@ def sibling_read(history: History) -> tuple[History, set[int]]:
     second = _planted_write(planted, "w", start, start + 3)
     read = _planted_read(planted, start + 4, start + 5, first)
     read.seen = seen(first.write_id or "", second.write_id or "")
-    return _sealed(planted, "w", second), {first.index, second.index, read.index}
+    return _with_final_state(planted, "w", second), {first.index, second.index, read.index}
 
 
 def lost_write(history: History) -> tuple[History, set[int]]:
-    """Add two writes, one after the other; at the end only the first is there."""
+    """Add two writes, one after the other; at the end only the first survives."""
     planted, start = _after_load(history)
     first = _planted_write(planted, "w", start, start + 1)
     second = _planted_write(planted, "w", start + 2, start + 3)
-    return _sealed(planted, "w", first), {first.index, second.index}
+    return _with_final_state(planted, "w", first), {first.index, second.index}
 
 
 def erased_key(history: History) -> tuple[History, set[int]]:
-    """Add a write of a key of which nothing is left at the end."""
+    """Add a write of a key that ends empty."""
     planted, start = _after_load(history)
     write = _planted_write(planted, "w", start, start + 1)
-    return _sealed(planted, "w", None), {write.index}
+    return _with_final_state(planted, "w", None), {write.index}
 
 
 def vanished_write(history: History) -> tuple[History, set[int]]:
@@ -92,11 +97,11 @@ def vanished_write(history: History) -> tuple[History, set[int]]:
     planted, start = _after_load(history)
     first = _planted_write(planted, "w", start, start + 3)
     second = _planted_write(planted, "w", start + 1, start + 2)
-    return _sealed(planted, "w", second), {first.index, second.index}
+    return _with_final_state(planted, "w", second), {first.index, second.index}
 
 
 def differing_replica(history: History) -> tuple[History, set[int]]:
-    """Let one owner differ to the end."""
+    """Make one replica differ until the end."""
     planted = deepcopy(history)
     key = planted.contents[0].key
     planted.contents[0].versions = []
@@ -112,91 +117,94 @@ def undone_delete(history: History) -> tuple[History, set[int]]:
     delete.kind, delete.value, delete.based_on = DELETE, None, [write.write_id or ""]
     late = _planted_write(planted, "w", start + 2, start + 3)
     late.based_on = [delete.write_id or ""]
-    sealed = _sealed(planted, "w", write)
-    for versions in (sealed.operations[-1].seen, *(each.versions for each in sealed.contents[-3:])):
+    sealed = _with_final_state(planted, "w", write)
+    for versions in (
+        sealed.operations[-1].seen,
+        *(replica.versions for replica in sealed.contents[-3:]),
+    ):
         versions += seen(late.write_id or "")
     return sealed, {write.index, delete.index}
 
 
-def stranger_held(history: History) -> tuple[History, set[int]]:
-    """Let an owner hold, and a read return, what no client wrote."""
+def unwritten_version(history: History) -> tuple[History, set[int]]:
+    """Make a read return a version that no client wrote."""
     planted, start = _after_load(history)
     read = _planted_read(planted, start, start + 1, None)
     read.seen = [SeenVersion("ghost:1", value="boo")]
-    return _sealed(planted, "w", None), {read.index}
+    return _with_final_state(planted, "w", None), {read.index}
 
 
 def own_write_unread(history: History) -> tuple[History, set[int]]:
     """Add a client that writes and then finds nothing."""
     planted, start = _after_load(history)
-    write = _by("a", _planted_write(planted, "w", start, start + 1))
-    read = _by("a", _planted_read(planted, start + 2, start + 3, None))
-    return _sealed(planted, "w", write), {write.index, read.index}
+    write = _assign_client("a", _planted_write(planted, "w", start, start + 1))
+    read = _assign_client("a", _planted_read(planted, start + 2, start + 3, None))
+    return _with_final_state(planted, "w", write), {write.index, read.index}
 
 
 def read_forgotten(history: History) -> tuple[History, set[int]]:
-    """Add a client that reads a value under way and then finds nothing."""
+    """Add a client that reads an in-flight write and then finds nothing."""
     planted, start = _after_load(history)
-    write = _by("a", _planted_write(planted, "w", start, start + 9))
-    early = _by("b", _planted_read(planted, start + 1, start + 2, write))
-    late = _by("b", _planted_read(planted, start + 3, start + 4, None))
-    return _sealed(planted, "w", write), {write.index, early.index, late.index}
+    write = _assign_client("a", _planted_write(planted, "w", start, start + 9))
+    early = _assign_client("b", _planted_read(planted, start + 1, start + 2, write))
+    late = _assign_client("b", _planted_read(planted, start + 3, start + 4, None))
+    return _with_final_state(planted, "w", write), {write.index, early.index, late.index}
 
 
 def earlier_write_unseen(history: History) -> tuple[History, set[int]]:
     """Add a writer of two keys, and a reader that sees the second write and not the first."""
     planted, start = _after_load(history)
-    first = _by("a", _planted_write(planted, "w", start, start + 1))
-    second = _by("a", _planted_write(planted, "v", start + 2, start + 9))
-    seen_second = _by("b", _planted_read(planted, start + 3, start + 4, second))
-    missed = _by("b", _planted_read(planted, start + 5, start + 6, None))
-    _sealed(planted, "v", second)
+    first = _assign_client("a", _planted_write(planted, "w", start, start + 1))
+    second = _assign_client("a", _planted_write(planted, "v", start + 2, start + 9))
+    seen_second = _assign_client("b", _planted_read(planted, start + 3, start + 4, second))
+    missed = _assign_client("b", _planted_read(planted, start + 5, start + 6, None))
+    _with_final_state(planted, "v", second)
     named = {first.index, second.index, seen_second.index, missed.index}
-    return _sealed(planted, "w", first), named
+    return _with_final_state(planted, "w", first), named
 
 
 def cause_unseen(history: History) -> tuple[History, set[int]]:
     """Add a writer that had read something, and a reader of the effect that misses the cause."""
     planted, start = _after_load(history)
-    cause = _by("c", _planted_write(planted, "w", start, start + 9))
-    known = _by("a", _planted_read(planted, start + 1, start + 2, cause))
-    effect = _by("a", _planted_write(planted, "v", start + 3, start + 9))
-    seen_effect = _by("b", _planted_read(planted, start + 4, start + 5, effect))
-    missed = _by("b", _planted_read(planted, start + 6, start + 7, None))
-    _sealed(planted, "v", effect)
-    named = {each.index for each in (cause, known, effect, seen_effect, missed)}
-    return _sealed(planted, "w", cause), named
+    cause = _assign_client("c", _planted_write(planted, "w", start, start + 9))
+    known = _assign_client("a", _planted_read(planted, start + 1, start + 2, cause))
+    effect = _assign_client("a", _planted_write(planted, "v", start + 3, start + 9))
+    seen_effect = _assign_client("b", _planted_read(planted, start + 4, start + 5, effect))
+    missed = _assign_client("b", _planted_read(planted, start + 6, start + 7, None))
+    _with_final_state(planted, "v", effect)
+    named = {op.index for op in (cause, known, effect, seen_effect, missed)}
+    return _with_final_state(planted, "w", cause), named
 
 
 def chain_of_causes_broken(history: History) -> tuple[History, set[int]]:
     """Add a chain of three clients and keys of which the last misses the first."""
     planted, start = _after_load(history)
-    first = _by("a", _planted_write(planted, "w", start, start + 1))
-    second = _by("a", _planted_write(planted, "v", start + 2, start + 9))
-    read_second = _by("b", _planted_read(planted, start + 3, start + 4, second))
-    third = _by("b", _planted_write(planted, "u", start + 5, start + 9))
-    read_third = _by("c", _planted_read(planted, start + 6, start + 7, third))
-    missed = _by("c", _planted_read(planted, start + 8, start + 9, None))
-    _sealed(planted, "v", second)
-    _sealed(planted, "u", third)
+    first = _assign_client("a", _planted_write(planted, "w", start, start + 1))
+    second = _assign_client("a", _planted_write(planted, "v", start + 2, start + 9))
+    read_second = _assign_client("b", _planted_read(planted, start + 3, start + 4, second))
+    third = _assign_client("b", _planted_write(planted, "u", start + 5, start + 9))
+    read_third = _assign_client("c", _planted_read(planted, start + 6, start + 7, third))
+    missed = _assign_client("c", _planted_read(planted, start + 8, start + 9, None))
+    _with_final_state(planted, "v", second)
+    _with_final_state(planted, "u", third)
     chain = (first, second, read_second, third, read_third, missed)
-    return _sealed(planted, "w", first), {each.index for each in chain}
+    return _with_final_state(planted, "w", first), {op.index for op in chain}
 
 
 def crossed_writes(history: History) -> tuple[History, set[int]]:
     """Add two clients that each write one key and find nothing in the other's (Dekker)."""
     planted, start = _after_load(history)
-    here = _by("a", _planted_write(planted, "w", start, start + 1))
-    there = _by("b", _planted_write(planted, "v", start, start + 1))
-    blind = _by("a", _planted_read(planted, start + 2, start + 3, None))
+    here = _assign_client("a", _planted_write(planted, "w", start, start + 1))
+    there = _assign_client("b", _planted_write(planted, "v", start, start + 1))
+    blind = _assign_client("a", _planted_read(planted, start + 2, start + 3, None))
     blind.key = "v"
-    other = _by("b", _planted_read(planted, start + 2, start + 3, None))
-    _sealed(planted, "v", there)
-    named = {each.index for each in (here, there, blind, other)}
-    return _sealed(planted, "w", here), named
+    other = _assign_client("b", _planted_read(planted, start + 2, start + 3, None))
+    _with_final_state(planted, "v", there)
+    named = {op.index for op in (here, there, blind, other)}
+    return _with_final_state(planted, "w", here), named
 
 
-def _by(client: str, operation: Operation) -> Operation:
+def _assign_client(client: str, operation: Operation) -> Operation:
     operation.client = client
     return operation
 
@@ -223,7 +231,7 @@ def _after_load(history: History) -> tuple[History, float]:
 
 
 def _planted_write(history: History, key: str, start: float, end: float) -> Operation:
-    index = max(each.index for each in history.operations) + 1
+    index = max(op.index for op in history.operations) + 1
     write = Operation(
         index,
         f"p{index}",
@@ -244,7 +252,7 @@ def _planted_write(history: History, key: str, start: float, end: float) -> Oper
 
 def _planted_read(history: History, start: float, end: float, write: Operation | None) -> Operation:
     """Add a read of the key of ``write``, or of the planted key if it is to find nothing."""
-    index = max(each.index for each in history.operations) + 1
+    index = max(op.index for op in history.operations) + 1
     read = Operation(
         index,
         f"p{index}",
@@ -262,8 +270,8 @@ def _planted_read(history: History, start: float, end: float, write: Operation |
     return read
 
 
-def _sealed(history: History, key: str, left: Operation | None) -> History:
-    """Let owners of the planted key hold what is left of it, and a final read return it."""
+def _with_final_state(history: History, key: str, left: Operation | None) -> History:
+    """Store the surviving write on the key's replicas, and add a final read that returns it."""
     versions = [] if left is None else seen(left.write_id or "")
     for node in NODES[:3]:
         history.contents.append(ReplicaContents(node, key, True, list(versions)))
@@ -291,7 +299,7 @@ REGISTER_DEFECTS = {
     "monotonic-reads": (read_forgotten,),
     "monotonic-writes": (earlier_write_unseen,),
     "writes-follow-reads": (cause_unseen,),
-    "durability": (lost_write, erased_key, failed_write_read, stranger_held),
+    "durability": (lost_write, erased_key, failed_write_read, unwritten_version),
     "convergence": (differing_replica,),
 }
 LEADERLESS_DEFECTS = {
@@ -300,7 +308,7 @@ LEADERLESS_DEFECTS = {
     "monotonic-reads": (read_forgotten,),
     "monotonic-writes": (earlier_write_unseen,),
     "writes-follow-reads": (cause_unseen,),
-    "durability": (lost_write, erased_key, failed_write_read, undone_delete, stranger_held),
+    "durability": (lost_write, erased_key, failed_write_read, undone_delete, unwritten_version),
     "conflicts": (vanished_write,),
     "convergence": (differing_replica,),
 }

@@ -1,4 +1,4 @@
-"""The slow and obvious judges of a few calls on objects: every order, and every dependency."""
+"""Brute-force consistency oracles for short histories: every order and every dependency."""
 
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
@@ -21,58 +21,59 @@ def in_session(one: Call, other: Call) -> bool:
 
 def some_order(calls: Sequence[Call], model: str, before: Before) -> bool:
     """Return whether an order keeps ``before`` and explains every answer of all keys."""
-    done = [each for each in calls if each.outcome is not Outcome.FAIL]
-    start = {each.key: MODELS[model].make(None).initial for each in done}
+    done = [op for op in calls if op.outcome is not Outcome.FAIL]
+    start = {op.key: MODELS[model].make(None).initial for op in done}
     return _some_order(done, start, model, before)
 
 
-def _some_order(left: list[Call], held: dict[Any, Any], model: str, before: Before) -> bool:
-    if all(each.complete_ns is None for each in left):
+def _some_order(remaining: list[Call], states: dict[Any, Any], model: str, before: Before) -> bool:
+    if all(op.complete_ns is None for op in remaining):
         return True
-    for call in left:
-        if any(before(other, call) for other in left if other is not call):
+    for call in remaining:
+        if any(before(other, call) for other in remaining if other is not call):
             continue
-        state = MODELS[model].make(None).apply(held[call.key], call.action)
+        state = MODELS[model].make(None).apply(states[call.key], call.action)
         if state is not None:
-            rest = [each for each in left if each is not call]
-            if _some_order(rest, {**held, call.key: state}, model, before):
+            rest = [op for op in remaining if op is not call]
+            if _some_order(rest, {**states, call.key: state}, model, before):
                 return True
     return False
 
 
 def seen(calls: Sequence[Call], read: Call, many: bool) -> set[int]:
-    """Return the writes that a read shows, by their places in ``calls``."""
+    """Return the writes that a read shows, by their indexes in ``calls``."""
     values = read.result if many else (read.result,)
     return {
         place
-        for place, each in enumerate(calls)
-        if each.name != "read" and each.key == read.key and each.argument in values
+        for place, op in enumerate(calls)
+        if op.name != "read" and op.key == read.key and op.argument in values
     }
 
 
 def missing(calls: Sequence[Call], model: str) -> Iterator[str]:
-    """Yield "session" or "causal" for each write that a read misses, as the definitions have it."""
+    """Yield "session" or "causal" for each write that a read misses, by the definitions."""
     many = model in ("append", "set")
-    shown = [seen(calls, each, many) if each.reads else set[int]() for each in calls]
-    read = {write for mine in shown for write in mine}
-    there = [at for at, each in enumerate(calls) if each.complete_ns is not None or at in read]
+    shown = [seen(calls, op, many) if op.reads else set[int]() for op in calls]
+    read = {write for nodes in shown for write in nodes}
+    effective = [at for at, op in enumerate(calls) if op.complete_ns is not None or at in read]
     before = {
-        one: {other for other in there if in_session(calls[other], calls[one])} for one in there
+        one: {other for other in effective if in_session(calls[other], calls[one])}
+        for one in effective
     }
-    past = {one: before[one] | shown[one] for one in there}
-    for _ in there:
-        past = {one: mine.union(*(past[each] for each in mine)) for one, mine in past.items()}
-    if any(one in mine for one, mine in past.items()):
-        yield "causal"  # in a circle
+    past = {one: before[one] | shown[one] for one in effective}
+    for _ in effective:
+        past = {one: nodes.union(*(past[op] for op in nodes)) for one, nodes in past.items()}
+    if any(one in nodes for one, nodes in past.items()):
+        yield "causal"  # a cycle
 
     def had(one: int) -> set[int]:
         """Return what the process of ``one`` had written or read before."""
-        writes = {each for each in before[one] if calls[each].name != "read"}
-        return writes.union(*(shown[each] for each in before[one]))
+        writes = {op for op in before[one] if calls[op].name != "read"}
+        return writes.union(*(shown[op] for op in before[one]))
 
-    for one in (each for each in there if calls[each].reads):
-        through = shown[one].union(*(shown[each] for each in before[one]))
-        session = (had(one) | shown[one]).union(*(had(each) for each in through))
+    for one in (op for op in effective if calls[op].reads):
+        through = shown[one].union(*(shown[op] for op in before[one]))
+        session = (had(one) | shown[one]).union(*(had(op) for op in through))
         for write in past[one] | session:
             if calls[write].name == "read" or calls[write].key != calls[one].key:
                 continue
@@ -84,13 +85,13 @@ def missing(calls: Sequence[Call], model: str) -> Iterator[str]:
 
 def _is_reversed(calls: Sequence[Call], read: int, past: dict[int, set[int]]) -> bool:
     """Return whether a list has an element behind one that depends on it."""
-    places = {each.argument: at for at, each in enumerate(calls) if each.name != "read"}
+    places = {op.argument: at for at, op in enumerate(calls) if op.name != "read"}
     order = [places[element] for element in calls[read].result]
     return any(two in past[one] for at, one in enumerate(order) for two in order[at:])
 
 
 def random_calls(rng: Random, model: str) -> list[Call]:
-    """Return a few operations of three processes on two keys, right or wrong."""
+    """Return a few operations of three processes on two keys, valid or invalid."""
     added = {"append": "append", "set": "add"}.get(model, "write")
     calls: list[Call] = []
     free = [0, 0, 0]
@@ -106,10 +107,8 @@ def random_calls(rng: Random, model: str) -> list[Call]:
         calls.append(call)
     for call in calls:
         if call.name == "read":
-            there = [
-                each.argument for each in calls if each.name != "read" and each.key == call.key
-            ]
-            some = rng.sample(there, rng.randint(0, len(there)))
+            written = [op.argument for op in calls if op.name != "read" and op.key == call.key]
+            some = rng.sample(written, rng.randint(0, len(written)))
             if rng.random() < 0.6:
                 some.sort()
             call.result = tuple(some) if added != "write" else some[0] if some else None

@@ -1,4 +1,4 @@
-"""The slow and obvious judge of a few transactions: it tries every order, level by level."""
+"""Brute-force isolation oracle for a few transactions: tries every order, level by level."""
 
 from collections.abc import Iterable, Iterator, Sequence
 from itertools import chain, combinations, permutations
@@ -15,28 +15,28 @@ State = dict[Any, Any]
 
 
 def transactions(*texts: str) -> Transactions:
-    """Return transactions from texts such as "x+1 y=12", all of them under way at once.
+    """Return transactions from texts such as "x+1 y=12", which are concurrent by default.
 
     "x+1" appends 1 to list x, "x:1" writes it to register x, "x=12" reads the list [1 2] or the
-    register 12, and "x=" reads nothing. In front "!" says that it failed, "?" that nothing is known
-    of it, and "3-5" that it took from 3 to 5.
+    register 12, and "x=" reads nothing. The prefix "!" means that it failed, "?" that its outcome
+    is unknown, and "3-5" that it ran from 3 to 5.
     """
     lists = any("+" in text for text in texts)
     found = []
     for number, text in enumerate(texts):
-        first, *words = text.split()
+        first, *tokens = text.split()
         begin, end, outcome = number, 1_000 + number, Outcome.OK
         if first in "!?":
             outcome = Outcome.FAIL if first == "!" else Outcome.UNKNOWN
-            first, *words = words
+            first, *tokens = tokens
         if "-" in first:
             begin, end = map(int, first.split("-"))
-            first, *words = words
+            first, *tokens = tokens
         if outcome is Outcome.UNKNOWN:
             end = NEVER
-        actions = [_action(each, lists, outcome is Outcome.OK) for each in (first, *words)]
+        actions = [_action(token, lists, outcome is Outcome.OK) for token in (first, *tokens)]
         found.append(Transaction(str(number), actions, begin, end, outcome, 2 * number + 1))
-    return Transactions(sorted(found, key=lambda each: each.begin))
+    return Transactions(sorted(found, key=lambda txn: txn.begin))
 
 
 def _action(word: str, lists: bool, known: bool) -> tuple[str, str, Any]:
@@ -49,7 +49,7 @@ def _action(word: str, lists: bool, known: bool) -> tuple[str, str, Any]:
 
 
 def random_transactions(random: Random, *, lists: bool) -> list[str]:
-    """Return two to five for ``transactions``. A read shows some beginning of a list."""
+    """Return two to five texts for ``transactions``. A read returns a prefix of a list."""
     keys, count = random.choice(["xy", "xy", "xyz"]), random.randint(2, 5)
     numbers = {key: iter(range(1, 10)) for key in keys}
     plans = [
@@ -58,11 +58,12 @@ def random_transactions(random: Random, *, lists: bool) -> list[str]:
     ]
     made = [[(key, next(numbers[key]) if writes else 0) for key, writes in one] for one in plans]
     versions = {
-        key: [each for one in made for also, each in one if each and also == key] for key in keys
+        key: [value for one in made for other_key, value in one if value and other_key == key]
+        for key in keys
     }
-    for each in versions.values():
+    for order in versions.values():
         if random.random() < 0.3:
-            random.shuffle(each)
+            random.shuffle(order)
     return [
         _beginning(random, number, count) + " ".join(_with_reads(random, one, versions, lists))
         for number, one in enumerate(made)
@@ -70,7 +71,7 @@ def random_transactions(random: Random, *, lists: bool) -> list[str]:
 
 
 def _beginning(random: Random, number: int, count: int) -> str:
-    """Return an outcome and a time; half of all are under way from the beginning to the end."""
+    """Return an outcome and a time range; half of the transactions span the whole history."""
     begin = random.randint(0, 2 * count) if random.random() < 0.5 else 0
     end = begin + random.randint(1, 2 * count) if begin else 100
     return f"{random.choice(['', '', '', '', '? ', '! '])}{begin * 10 + number}-{end * 10 + 9} "
@@ -80,26 +81,26 @@ def _with_reads(
     random: Random, actions: list[tuple[str, int]], versions: dict[str, list[int]], lists: bool
 ) -> Iterator[str]:
     """Yield actions as texts. A transaction mostly sees its own writes."""
-    held: dict[str, list[int]] = {}
+    visible: dict[str, list[int]] = {}
     for key, written in actions:
-        if key not in held or random.random() < 0.05:
-            mine = {each for also, each in actions if also == key}
-            others = [each for each in versions[key] if each not in mine]
-            held[key] = others[: random.randint(0, len(others))]
+        if key not in visible or random.random() < 0.05:
+            own = {value for other_key, value in actions if other_key == key}
+            others = [value for value in versions[key] if value not in own]
+            visible[key] = others[: random.randint(0, len(others))]
         if written:
-            held[key].append(written)
+            visible[key].append(written)
             yield f"{key}{'+' if lists else ':'}{written}"
         else:
-            yield f"{key}={''.join(map(str, held[key] if lists else held[key][-1:]))}"
+            yield f"{key}={''.join(map(str, visible[key] if lists else visible[key][-1:]))}"
 
 
 def strongest(history: Transactions) -> Level:
     """Return the strongest level from read committed on that some order explains, or NONE."""
     found = Level.NONE
-    unknown = [each for each in history.all if each.outcome is Outcome.UNKNOWN]
-    done = [each for each in history.all if each.outcome is Outcome.OK]
-    there = chain.from_iterable(combinations(unknown, size) for size in range(len(unknown) + 1))
-    for some in there:
+    unknown = [txn for txn in history.all if txn.outcome is Outcome.UNKNOWN]
+    done = [txn for txn in history.all if txn.outcome is Outcome.OK]
+    subsets = chain.from_iterable(combinations(unknown, size) for size in range(len(unknown) + 1))
+    for some in subsets:
         for order in permutations([*done, *some]):
             for level, fits in _FITS.items():
                 if level > found and fits(order):
@@ -110,10 +111,10 @@ def strongest(history: Transactions) -> Level:
 
 
 def _after(earlier: Iterable[Transaction]) -> State:
-    """Return what the keys hold after these, one after the other."""
+    """Return the state after running these transactions serially."""
     state: State = {}
-    for each in earlier:
-        _write(state, each.actions)
+    for txn in earlier:
+        _write(state, txn.actions)
     return state
 
 
@@ -123,11 +124,11 @@ def _write(state: State, actions: Iterable[tuple[str, Any, Any]]) -> None:
             state[key] = (*state.get(key, ()), value) if name == APPEND else value
 
 
-def _reads_from(each: Transaction, state: State) -> bool:
-    """Return whether a transaction that begins with ``state`` reads what it did."""
+def _reads_from(txn: Transaction, state: State) -> bool:
+    """Return whether a transaction that begins with ``state`` reads the recorded values."""
     state = dict(state)
-    lists = any(isinstance(value, tuple) for _, _, value in each.actions)
-    for action in each.actions:
+    lists = any(isinstance(value, tuple) for _, _, value in txn.actions)
+    for action in txn.actions:
         name, key, value = action
         if name != READ:
             _write(state, [action])
@@ -137,7 +138,7 @@ def _reads_from(each: Transaction, state: State) -> bool:
 
 
 def _serial(order: Sequence[Transaction]) -> bool:
-    return all(_reads_from(each, _after(order[:at])) for at, each in enumerate(order))
+    return all(_reads_from(txn, _after(order[:at])) for at, txn in enumerate(order))
 
 
 def _strict(order: Sequence[Transaction]) -> bool:
@@ -145,41 +146,41 @@ def _strict(order: Sequence[Transaction]) -> bool:
     return in_time and _serial(order)
 
 
-def _keys(each: Transaction) -> set[Any]:
-    return {key for name, key, _ in each.actions if name != READ}
+def _keys(txn: Transaction) -> set[Any]:
+    return {key for name, key, _ in txn.actions if name != READ}
 
 
 def _from_snapshots(order: Sequence[Transaction]) -> bool:
-    """Each reads from some moment on which nobody replaced what it writes."""
+    """Return whether each reads a snapshot after which no other transaction wrote its keys."""
     return all(
         any(
-            _reads_from(each, _after(order[:since]))
-            and all(_keys(each).isdisjoint(_keys(other)) for other in order[since:at])
+            _reads_from(txn, _after(order[:since]))
+            and all(_keys(txn).isdisjoint(_keys(other)) for other in order[since:at])
             for since in range(at + 1)
         )
-        for at, each in enumerate(order)
+        for at, txn in enumerate(order)
     )
 
 
-def _writers(each: Transaction, order: Sequence[Transaction]) -> Iterator[Transaction]:
-    """Yield whose writes a transaction saw."""
-    for name, key, value in each.actions:
+def _writers(txn: Transaction, order: Sequence[Transaction]) -> Iterator[Transaction]:
+    """Yield the transactions whose writes ``txn`` saw."""
+    for name, key, value in txn.actions:
         if name == READ and value is not UNREAD:
             seen = value if isinstance(value, tuple) else (value,)
             for other in order:
-                if other is not each and any(
+                if other is not txn and any(
                     (name, key, one) in other.actions for one in seen for name in ("w", APPEND)
                 ):
                     yield other
 
 
 def _committed(order: Sequence[Transaction]) -> bool:
-    """Each read shows what some of those before it left behind, in the one order of writes."""
+    """Return whether every read shows a state committed earlier in this order."""
     final = _after(order)
-    for at, each in enumerate(order):
+    for at, txn in enumerate(order):
         before = [{}, *(_after(order[: end + 1]) for end in range(at))]
         own: State = {}
-        for name, key, value in each.actions:
+        for name, key, value in txn.actions:
             if name != READ:
                 _write(own, [(name, key, value)])
             elif value is UNREAD:
@@ -191,19 +192,19 @@ def _committed(order: Sequence[Transaction]) -> bool:
                 known = [state.get(key, ()) for state in before]
                 if value not in known and value not in [(*one, *mine) for one in known]:
                     return False
-            elif value not in [each.get(key) for each in (*before, own)]:
+            elif value not in [state.get(key) for state in (*before, own)]:
                 return False
     return True
 
 
 def _atomic(order: Sequence[Transaction]) -> bool:
-    """Each sees all or nothing of others, which came before it."""
+    """Return whether each transaction sees all or none of the writes of an earlier one."""
     if not _committed(order):
         return False
-    for at, each in enumerate(order):
-        seen = {id(other) for other in _writers(each, order)}
+    for at, txn in enumerate(order):
+        seen = {id(other) for other in _writers(txn, order)}
         visible = [other for other in order[:at] if id(other) in seen]
-        if len(visible) < len(seen) or not _reads_from(each, _after(visible)):
+        if len(visible) < len(seen) or not _reads_from(txn, _after(visible)):
             return False
     return True
 

@@ -1,6 +1,6 @@
-"""The slow and obvious judges of small histories: they try every order, and compare all with all.
+"""Brute-force oracles for small histories: they try every order and compare every pair.
 
-``tests.support.histories.brute_force`` is the one of linearizability.
+The oracle for linearizability is ``tests.support.histories.brute_force``.
 """
 
 from collections.abc import Iterator
@@ -19,57 +19,59 @@ def is_earlier(one: Operation, other: Operation) -> bool:
 
 
 def some_sequential_order(operations: list[Operation]) -> bool:
-    """Return whether one order of all operations keeps each client's own and explains each answer.
+    """Return whether a total order preserves each client's order and explains every result.
 
-    An unknown write may be left out. A refused compare-and-set met another value.
+    An unknown write may be left out. A refused compare-and-set found another value.
     """
-    judged = [each for each in operations if each.outcome is OK or refused(each)]
-    unknown = [each for each in operations if each.outcome is UNKNOWN and each.kind is not GET]
+    judged = [op for op in operations if op.outcome is OK or refused(op)]
+    unknown = [op for op in operations if op.outcome is UNKNOWN and op.kind is not GET]
     return _some_order([*judged, *unknown], {}, set())
 
 
-def _some_order(left: list[Operation], holds: dict[str, Operation], tried: set[object]) -> bool:
-    if all(each.outcome is UNKNOWN for each in left):
+def _some_order(
+    remaining: list[Operation], current: dict[str, Operation], tried: set[object]
+) -> bool:
+    if all(op.outcome is UNKNOWN for op in remaining):
         return True
-    state = frozenset(each.index for each in left), frozenset(map(id, holds.values()))
+    state = frozenset(op.index for op in remaining), frozenset(map(id, current.values()))
     if state in tried:
         return False
     tried.add(state)
-    for each in left:
-        waits = any(is_earlier(other, each) and other.outcome is not UNKNOWN for other in left)
-        if not waits and _fits(each, holds.get(each.key)):
-            after = holds if each.kind is GET or refused(each) else {**holds, each.key: each}
-            if _some_order([other for other in left if other is not each], after, tried):
+    for op in remaining:
+        waits = any(is_earlier(other, op) and other.outcome is not UNKNOWN for other in remaining)
+        if not waits and _fits(op, current.get(op.key)):
+            after = current if op.kind is GET or refused(op) else {**current, op.key: op}
+            if _some_order([other for other in remaining if other is not op], after, tried):
                 return True
     return False
 
 
-def _fits(each: Operation, held: Operation | None) -> bool:
-    if each.kind is GET:
-        return [one.write_id for one in each.seen] == ([] if held is None else [held.write_id])
-    if each.kind is SWAP:
-        return ((held and held.value) == each.expected) is not refused(each)
+def _fits(op: Operation, last_write: Operation | None) -> bool:
+    if op.kind is GET:
+        return [one.write_id for one in op.seen] == (
+            [] if last_write is None else [last_write.write_id]
+        )
+    if op.kind is SWAP:
+        return ((last_write and last_write.value) == op.expected) is not refused(op)
     return True
 
 
 def keeps_causes(view: View) -> bool:
     """Return whether no read lacks a write that it depends on, directly or through others."""
-    ops = [
-        each
-        for each in view.operations
-        if each.outcome is OK or each.write_id in view.first_seen_ns
-    ]
-    writers = {each.write_id: each for each in ops if each.kind is not GET}
+    ops = [op for op in view.operations if op.outcome is OK or op.write_id in view.first_seen_ns]
+    writers = {op.write_id: op for op in ops if op.kind is not GET}
     past = {
-        each.index: {one.index for one in ops if one.outcome is OK and is_earlier(one, each)}
-        | {writers[one.write_id].index for one in each.seen if one.write_id in writers}
-        for each in ops
+        op.index: {one.index for one in ops if one.outcome is OK and is_earlier(one, op)}
+        | {writers[one.write_id].index for one in op.seen if one.write_id in writers}
+        for op in ops
     }
     for _ in ops:  # long enough for the longest path
-        past = {index: mine.union(*(past[each] for each in mine)) for index, mine in past.items()}
-    if any(index in mine for index, mine in past.items()):
+        past = {
+            index: related.union(*(past[op] for op in related)) for index, related in past.items()
+        }
+    if any(index in related for index, related in past.items()):
         return False
-    for read in (each for each in ops if each.kind is GET):
+    for read in (op for op in ops if op.kind is GET):
         sources = {writers[one.write_id].index for one in read.seen if one.write_id in writers}
         for write in (view.by_index[index] for index in past[read.index]):
             if write.kind is GET or write.key != read.key or write.index in sources:
@@ -82,20 +84,20 @@ def keeps_causes(view: View) -> bool:
 
 def broken_guarantees(view: View) -> Iterator[str]:
     """Yield the name of a session guarantee for each read that lacks what it had to see."""
-    done = [each for each in view.operations if each.outcome is OK]
-    for read in (each for each in done if each.kind is GET):
+    done = [op for op in view.operations if op.outcome is OK]
+    for read in (op for op in done if op.kind is GET):
 
         def missed(*writes: Operation, read: Operation = read) -> bool:
-            mine = [each for each in writes if each.key == read.key]
-            return any(view.once(Lineage).lacks(read, each) for each in mine)
+            related = [op for op in writes if op.key == read.key]
+            return any(view.once(Lineage).lacks(read, op) for op in related)
 
-        for own in (each for each in done if is_earlier(each, read)):
+        for own in (op for op in done if is_earlier(op, read)):
             if own.kind is not GET:
                 yield from ["read-your-writes"] * missed(own)
                 continue
             yield from ["monotonic-reads"] * missed(*view.sources(own.seen))
             for write in view.sources(own.seen):
-                for before in (each for each in done if is_earlier(each, write)):
+                for before in (op for op in done if is_earlier(op, write)):
                     if before.kind is GET:
                         yield from ["writes-follow-reads"] * missed(*view.sources(before.seen))
                     else:

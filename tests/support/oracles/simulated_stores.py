@@ -1,4 +1,4 @@
-"""Stores that keep a known isolation level and no higher one, as soon as there are many clients."""
+"""Simulated stores that satisfy a known isolation level and, with many clients, no higher one."""
 
 from collections import deque
 from collections.abc import Callable, Iterator
@@ -23,7 +23,7 @@ from replication.history import Outcome
 
 @dataclass
 class Running:
-    """A transaction on its way: it takes a step whenever its client is chosen."""
+    """A transaction in progress: it takes a step whenever its client is chosen."""
 
     plan: list[tuple[str, str, Any]]
     snapshot: dict[str, Any]
@@ -35,7 +35,7 @@ class Running:
 
 
 class Store:
-    """Keeps what it is told, one transaction at a time."""
+    """A strictly serializable store that runs one transaction at a time."""
 
     def __init__(self, random: Random, lists: bool) -> None:
         self.random = random
@@ -76,7 +76,7 @@ class LaggingReads(Store):
 
 
 class Refused(Exception):
-    """The client is told that nothing happened."""
+    """The transaction is aborted and has no effect, as far as the client knows."""
 
 
 class FirstCommitterWins(Store):
@@ -145,28 +145,28 @@ def simulated(
     keys: str = "abcde",
     seed: int = 1,
 ) -> Transactions:
-    """Return what ``clients`` record of a store, each key once in a transaction."""
+    """Return the history of ``clients`` on a store; a transaction uses each key at most once."""
     random = Random(seed)
-    made = STORES[store][0](random, lists)
+    database = STORES[store][0](random, lists)
     values, positions = count(1), count()
     found: list[Transaction] = []
-    under_way: dict[int, tuple[Transaction, Running, Iterator[None]]] = {}
-    while len(found) < size or under_way:
+    pending: dict[int, tuple[Transaction, Running, Iterator[None]]] = {}
+    while len(found) < size or pending:
         client = random.randrange(clients)
-        if client not in under_way:
+        if client not in pending:
             if len(found) < size:
                 plan = _plan(random, lists, values, keys, len(found) // 100)
-                running = Running(plan, made.now)
+                running = Running(plan, database.now)
                 transaction = Transaction(str(client), plan, next(positions), line=len(found) + 1)
                 found.append(transaction)
-                under_way[client] = transaction, running, made.steps(running)
+                pending[client] = transaction, running, database.steps(running)
             continue
-        transaction, running, steps = under_way[client]
+        transaction, running, steps = pending[client]
         if random.random() < 0.01:  # its client gives up; it goes on, or never begins
             with suppress(Refused):
                 deque(steps if random.random() < 0.5 else (), maxlen=0)
             transaction.actions = _unread(transaction)
-            del under_way[client]
+            del pending[client]
             continue
         try:
             if next(steps, "ended") is None:
@@ -176,7 +176,7 @@ def simulated(
             transaction.outcome = Outcome.FAIL
             transaction.actions = _unread(transaction)
         transaction.end = next(positions)
-        del under_way[client]
+        del pending[client]
     return Transactions(found)
 
 

@@ -1,4 +1,4 @@
-"""Zones in plain Python: the obvious loop over one key after the other, to measure and to check."""
+"""The zone algorithm in plain Python, key by key, as an oracle and a benchmark baseline."""
 
 from collections import defaultdict
 from itertools import pairwise
@@ -35,10 +35,10 @@ def holds(columns: RegisterColumns) -> bool:
         zone = clusters[key].setdefault(value, [first, invoke])
         zone[0] = min(zone[0], first)
         zone[1] = max(zone[1], invoke)
-    return all(_apart(list(zones.values())) for zones in clusters.values())
+    return all(_are_compatible(list(zones.values())) for zones in clusters.values())
 
 
-def _apart(zones: list[list[int]]) -> bool:
+def _are_compatible(zones: list[list[int]]) -> bool:
     """Return whether no two zones of a key exclude each other."""
     forward = sorted(zone for zone in zones if zone[0] < zone[1] and zone[0] != NEVER)
     for one, other in pairwise(forward):

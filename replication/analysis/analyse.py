@@ -68,7 +68,7 @@ class RunHeader:
     again: str
     expectations: Sequence[Expectation] = ()
     folder: str | None = None
-    answer: str = ""  # a template (``plan.answer``)
+    answer: str = ""  # a template (see ``plan.metrics``)
     remark: str = ""  # a note shown with the results
     measures: Sequence[str] = ()
 
@@ -218,7 +218,7 @@ def _is_about_data(expectation: Expectation) -> bool:
     return expectation.check is not None or (metric is not None and metric.counts_harm)
 
 
-_TOO_BUSY = ", on a machine that was too busy"
+_TOO_BUSY = " (inconclusive: the machine was too busy)"
 
 
 def known_checks() -> tuple[str, ...]:
@@ -280,7 +280,7 @@ def _judge_measure(expectation: Expectation, side: SideFindings) -> tuple[Verdic
     missing = [str(fault.number) for fault in side.faults if not fault.effective]
     if missing:
         # A bound that holds without its fault proves nothing.
-        return Verdict.UNKNOWN, f"{observed}, but without evidence of fault {', '.join(missing)}"
+        return Verdict.UNKNOWN, f"{observed}, but fault {', '.join(missing)} left no evidence"
     return Verdict.VALID, observed
 
 

@@ -58,9 +58,9 @@ class Witness:
     """The few operations that prove a violation."""
 
     words: str  # description of the violation in one or a few sentences
-    key: str | None = None
+    key: str | None = None  # key on which the violation occurred; None: no single key
     operations: list[int] = field(default_factory=list)  # history indexes of the proving operations
-    at_ns: int | None = None
+    at_ns: int | None = None  # time of the violation, in ns since the run began
     causes: list[str] = field(default_factory=list)  # sentences on the causes of the violation
     picture: WitnessPicture | None = None
 
@@ -69,10 +69,10 @@ class Witness:
 class Coverage:
     """The operations on which a verdict is based."""
 
-    judged: int = 0
-    by_outcome: dict[str, int] = field(default_factory=dict)  # operations by outcome
-    by_kind: dict[str, int] = field(default_factory=dict)
-    keys: int = 0
+    judged: int = 0  # number of operations that the check examined
+    by_outcome: dict[str, int] = field(default_factory=dict)  # checked operations by outcome
+    by_kind: dict[str, int] = field(default_factory=dict)  # checked operations by type
+    keys: int = 0  # number of keys that the check examined
     by_fault: dict[int, int] = field(default_factory=dict)  # operations acknowledged per fault
     by_side: dict[str, int] = field(default_factory=dict)  # acknowledged count per partition side
     smallest: str = ""  # the smallest violation that the check would have detected
@@ -83,14 +83,14 @@ class Coverage:
 class Finding:
     check: str  # name of the check, such as "linearizability"
     title: str  # display name of the check, such as "Linearizable"
-    verdict: Verdict
+    verdict: Verdict  # result of the check: "valid", "unknown" or "violated"
     summary: str  # result of the check in one sentence, with counts
     coverage: Coverage = field(default_factory=Coverage)
     witnesses: list[Witness] = field(default_factory=list)  # the first few violations
     violations: int = 0  # total number of violations
     promised: bool = True  # the side guarantees this property, so a violation fails the run
     counts: dict[str, int] = field(default_factory=dict)  # named counts for use in expectations
-    seconds: float = 0.0  # run time of the check; ignored when analyses are compared
+    seconds: float = 0.0  # run time of the check in seconds; ignored when analyses are compared
     reason: str = ""  # why the verdict is UNKNOWN; empty for other verdicts
 
 
@@ -115,17 +115,17 @@ class Ladder:
 @dataclass(slots=True)
 class SideFindings:
     family: str
-    backend: str
+    backend: str  # name of the backend under test, such as "raft"
     title: str
-    promise: str
-    simulated: bool
+    promise: str  # the side's guarantees, as a sentence
+    simulated: bool  # whether the run used the deterministic simulator
     seed: int
     nodes: list[str]
-    load_start_ns: int
-    measure_start_ns: int
-    load_end_ns: int
-    heal_ns: int
-    settle_end_ns: int
+    load_start_ns: int  # start of the workload and its warm-up, in ns since the run began
+    measure_start_ns: int  # end of the warm-up, in ns since the run began
+    load_end_ns: int  # end of the workload, in ns since the run began
+    heal_ns: int  # time by which all faults were healed, in ns since the run began
+    settle_end_ns: int  # end of the wait for convergence, in ns since the run began
     verdict: Verdict  # worst verdict among the checks of the side's guarantees
     findings: dict[str, Finding]
     reads: Percentiles
@@ -156,24 +156,24 @@ class SideFindings:
     throughput_per_s: float = 0.0  # acknowledged operations per second, excluding warm-up
     operations: dict[str, int] = field(default_factory=dict)  # load-phase operations by outcome
     messages_per_operation: float | None = None  # messages between nodes per operation sent
-    bytes_per_operation: float | None = None
-    region_bytes_per_operation: float | None = None  # cross-region bytes, client traffic included
+    bytes_per_operation: float | None = None  # bytes between nodes per operation sent
+    region_bytes_per_operation: float | None = None  # cross-region bytes per operation sent
     cpu_us_per_operation: float | None = None  # CPU microseconds of all nodes per operation sent
     busiest_node_share: float | None = None  # busiest node's fraction of all nodes' CPU time
     conditions: str = ""  # failover mechanism and non-default settings of a real database
-    polled_every_ns: int = 0  # interval of polling for the leader; 0: nodes report role changes
+    polled_every_ns: int = 0  # interval of leader polling, in ns; 0: nodes report their roles
     simulated_disks: bool = False  # fsync is instant, so latencies don't compare with real disks
-    fdatasync_ms_p50: float | None = None
-    fdatasync_ms_p99: float | None = None
-    thinned: str | None = None
-    generator_bound: bool = False
+    fdatasync_ms_p50: float | None = None  # median fdatasync latency, in ms
+    fdatasync_ms_p99: float | None = None  # 99th percentile of fdatasync latency, in ms
+    thinned: str | None = None  # note on how the latency plot was downsampled; None: it was not
+    generator_bound: bool = False  # whether the load driver could not keep up with its schedule
     driver: DriverReport = field(default_factory=DriverReport)
     machine: MachineReport = field(default_factory=MachineReport)
     lag_share: float | None = None  # load driver's lag as a fraction of latency; worse of p50, p99
-    unserved: str | None = None  # set if too few operations were acknowledged for a verdict
+    unserved: str | None = None  # explanation if too few operations succeeded for a verdict
     has_data_expectations: bool = False  # the scenario has expectations about this side's data
-    interrupted: bool = False
-    problems: list[str] = field(default_factory=list)
+    interrupted: bool = False  # whether the run was stopped before its planned end
+    problems: list[str] = field(default_factory=list)  # errors of the run itself, as sentences
     settings: dict[str, Any] = field(default_factory=dict)
     configuration: str = ""  # short form of the settings: "N=3 R=2 W=2, strict, siblings"
     client_policy: dict[str, str] = field(default_factory=dict)  # client behaviour, such as retries
@@ -198,7 +198,7 @@ class SideFindings:
         if self.machine.too_busy:
             return "the machine was too busy"
         if self.unserved is None and self.promises_nothing and not self.has_data_expectations:
-            return "it promises nothing that could be judged"
+            return "it makes no guarantees that can be checked"
         return self.unserved
 
 
@@ -207,7 +207,7 @@ class ExpectationResult:
     place: str  # position of the expectation in the scenario, such as "expect[2]"
     side: str
     words: str  # the expectation as text, such as "linearizability is valid"
-    verdict: Verdict  # VALID if the expectation was met
+    verdict: Verdict  # "valid": the expectation was met; "violated": not met; "unknown": undecided
     observed: str  # the observed verdict or metric value, as text
     measure: str | None = None  # path of the bounded metric; None: the expectation is on a check
 
@@ -218,11 +218,11 @@ class RunFindings:
     title: str
     question: str
     seed: int
-    started_unix_ns: int
+    started_unix_ns: int  # start of the run, in ns since the Unix epoch
     versions: dict[str, str]  # versions of replication, python, grpcio and the platform
     sides: dict[str, SideFindings]  # findings for "leader", "leaderless" or both, in this order
     expectations: list[ExpectationResult]
-    verdict: Verdict
+    verdict: Verdict  # worst verdict among the expectations and the checks of guarantees
     again: str  # the command that reproduces the run
     folder: str | None = None
     answer: str = ""  # headline that answers the scenario's question in a sentence or two

@@ -3,7 +3,7 @@
 The answer of a scenario, the tables of a report, ``[[expect]]`` and ``results.db`` use these rows.
 To add a metric, compute it in the findings and add a row here.
 
-A path leads into ``SideFindings``, and ``analysis.measures`` follows it. ``*`` stands for each
+A path leads into ``SideFindings``, and ``analysis.metrics.lookup`` follows it. ``*`` selects every
 element of a list: the metric is their maximum.
 
 The answer of a scenario is a sentence template with metric names as placeholders::
@@ -48,12 +48,12 @@ class Better(StrEnum):
 class Subject(StrEnum):
     """The headings under which tables group metrics."""
 
-    CLIENTS = "What clients saw"
-    FAULTS = "What clients saw before and during the faults"
-    DATA = "What became of the data"
+    CLIENTS = "Availability and latency"
+    FAULTS = "Availability and latency before and during faults"
+    DATA = "Data loss and consistency"
     FAILOVER = "Failover"
-    REPAIR = "How replicas were made equal"
-    COST = "What it cost"
+    REPAIR = "Replication and repair"
+    COST = "Resource usage"
 
 
 @dataclass(frozen=True, slots=True)
@@ -66,6 +66,11 @@ class Measure:
     better: Better = Better.LESS
     main: bool = False  # shown first if the sides differ in it
     inside: bool = False  # only our own nodes report it, real databases do not
+    label_template: str = ""  # ``label`` with the placeholders {window} and {region}
+
+    def label_for(self, **placeholders: str) -> str:
+        """Return the label for a specific ``window`` or ``region``."""
+        return self.label_template.format_map(_DEFAULT_PLACEHOLDERS | placeholders)
 
     @property
     def counts_harm(self) -> bool:
@@ -91,7 +96,7 @@ class Measure:
 
 # Metrics with this path prefix have one row per region in tables; elsewhere the maximum is used.
 BY_REGION = "regions.*."
-SLOWEST_REGION = "the slowest region"
+_DEFAULT_PLACEHOLDERS = {"window": "during the fault", "region": "the slowest region"}
 DURING_FAULTS = "windows.during"  # the window of all faults together, and of all clients
 
 _RATE, _NUMBER, _LEVEL = Unit.RATE, Unit.NUMBER, Unit.LEVEL
@@ -106,12 +111,13 @@ def _rows(subject: Subject, *rows: tuple[Any, ...]) -> Iterator[Measure]:
     The optional fields are, in order: the unit (if the path does not imply it), ``better``,
     ``main`` and ``inside``.
     """
-    for name, label, path, *rest in rows:
+    for name, template, path, *rest in rows:
         tokens = path.rpartition(".")[2].split("_")
         unit = next((_UNITS[token] for token in tokens if token in _UNITS), Unit.COUNT)
         if rest and isinstance(rest[0], Unit):
             unit = rest.pop(0)
-        yield Measure(name, label, path, unit, subject, *rest)
+        label = template.format_map(_DEFAULT_PLACEHOLDERS)
+        yield replace(Measure(name, label, path, unit, subject, *rest), label_template=template)
 
 
 _MAIN = (Better.LESS, True)
@@ -124,54 +130,54 @@ MEASURES: tuple[Measure, ...] = (
         Subject.CLIENTS,
         ("write-outage", "longest write outage", "availability.writes.longest_outage_ns", *_MAIN),
         ("read-outage", "longest read outage", "availability.reads.longest_outage_ns", *_MAIN),
-        ("write-outage-resolution", "shortest write outage that the workload can show",
+        ("write-outage-resolution", "shortest detectable write outage",
          "availability.writes.outage_resolution_ns", _NEITHER),
-        ("read-outage-resolution", "shortest read outage that the workload can show",
+        ("read-outage-resolution", "shortest detectable read outage",
          "availability.reads.outage_resolution_ns", _NEITHER),
         ("writes-acknowledged", "writes acknowledged", "availability.writes.ok_share", *_MAIN_MORE),
         ("reads-acknowledged", "reads acknowledged", "availability.reads.ok_share", *_MAIN_MORE),
         ("write-p50", "write latency, median", "writes.p50_ms", *_MAIN),
-        ("write-p50-by-region", f"write latency, median, from {SLOWEST_REGION}",
+        ("write-p50-by-region", "write latency, median, from {region}",
          f"{BY_REGION}writes.p50_ms", *_MAIN),
         ("write-p90", "write latency, 90th percentile", "writes.p90_ms"),
         ("write-p99", "write latency, 99th percentile", "writes.p99_ms", *_MAIN),
         ("write-p999", "write latency, 99.9th percentile", "writes.p999_ms"),
-        ("write-max", "write latency, longest", "writes.max_ms"),
+        ("write-max", "write latency, maximum", "writes.max_ms"),
         ("read-p50", "read latency, median", "reads.p50_ms", *_MAIN),
-        ("read-p50-by-region", f"read latency, median, from {SLOWEST_REGION}",
+        ("read-p50-by-region", "read latency, median, from {region}",
          f"{BY_REGION}reads.p50_ms", *_MAIN),
         ("read-p90", "read latency, 90th percentile", "reads.p90_ms"),
         ("read-p99", "read latency, 99th percentile", "reads.p99_ms", *_MAIN),
         ("read-p999", "read latency, 99.9th percentile", "reads.p999_ms"),
-        ("read-max", "read latency, longest", "reads.max_ms"),
-        ("throughput", "operations acknowledged", "throughput_per_s", _RATE, _MORE),
+        ("read-max", "read latency, maximum", "reads.max_ms"),
+        ("throughput", "throughput", "throughput_per_s", _RATE, _MORE),
         ("requested-writes", "writes requested", "availability.writes.due", _NEITHER),
         ("requested-reads", "reads requested", "availability.reads.due", _NEITHER),
         ("unserved-writes", "writes that failed or timed out", "availability.writes.unserved"),
         ("unserved-reads", "reads that failed or timed out", "availability.reads.unserved"),
         ("failed-writes", "writes that failed", "availability.writes.fail"),
         ("failed-operations", "operations that failed", "operations.fail"),
-        ("unknown-operations", "operations of unknown outcome", "operations.unknown"),
+        ("unknown-operations", "operations with unknown outcome", "operations.unknown"),
     ),
     *_rows(
         Subject.FAULTS,
-        ("fault-writes-acknowledged", "writes acknowledged during the fault",
+        ("fault-writes-acknowledged", "writes acknowledged {window}",
          f"{DURING_FAULTS}.writes.ok_share", *_MAIN_MORE),
-        ("fault-reads-acknowledged", "reads acknowledged during the fault",
+        ("fault-reads-acknowledged", "reads acknowledged {window}",
          f"{DURING_FAULTS}.reads.ok_share", *_MAIN_MORE),
-        ("fault-late-writes", "writes due during the fault and acknowledged after it",
+        ("fault-late-writes", "writes due {window} and acknowledged after it",
          f"{DURING_FAULTS}.writes.late"),
-        ("fault-write-p50", "write latency during the fault, median",
+        ("fault-write-p50", "write latency {window}, median",
          f"{DURING_FAULTS}.writes.latency.p50_ms", *_MAIN),
-        ("fault-write-p90", "write latency during the fault, p90",
+        ("fault-write-p90", "write latency {window}, p90",
          f"{DURING_FAULTS}.writes.latency.p90_ms"),
-        ("fault-write-p99", "write latency during the fault, p99",
+        ("fault-write-p99", "write latency {window}, p99",
          f"{DURING_FAULTS}.writes.latency.p99_ms", *_MAIN),
-        ("fault-read-p50", "read latency during the fault, median",
+        ("fault-read-p50", "read latency {window}, median",
          f"{DURING_FAULTS}.reads.latency.p50_ms", *_MAIN),
-        ("fault-read-p90", "read latency during the fault, p90",
+        ("fault-read-p90", "read latency {window}, p90",
          f"{DURING_FAULTS}.reads.latency.p90_ms"),
-        ("fault-read-p99", "read latency during the fault, p99",
+        ("fault-read-p99", "read latency {window}, p99",
          f"{DURING_FAULTS}.reads.latency.p99_ms", *_MAIN),
         ("baseline-write-p50", "write latency before the fault, median",
          "windows.before.writes.latency.p50_ms"),
@@ -191,50 +197,51 @@ MEASURES: tuple[Measure, ...] = (
          "conflicts.lost_update_count", *_MAIN),
         ("lww-discarded", "writes discarded by last-write-wins",
          "conflicts.lww_discarded_count", *_MAIN),
-        ("vanished-writes", "acknowledged writes replaced unseen", "conflicts.vanished_count"),
+        ("vanished-writes", "acknowledged writes lost in conflicts", "conflicts.vanished_count"),
         ("stale-reads", "stale reads", "staleness.stale", *_MAIN),
-        ("fault-stale-reads", "stale reads during the fault", f"{DURING_FAULTS}.stale_reads"),
-        ("stale-share", "stale reads, share of all", "staleness.share"),
+        ("fault-stale-reads", "stale reads {window}", f"{DURING_FAULTS}.stale_reads"),
+        ("stale-share", "stale reads, percentage of all reads", "staleness.share"),
         ("stale-age-p50", "age of stale reads, median", "staleness.p50_age_ms"),
         ("stale-age-p99", "age of stale reads, 99th percentile", "staleness.p99_age_ms"),
-        ("stale-age-max", "age of the stalest read", "staleness.max_age_ms"),
-        ("siblings-left", "keys left with several values", "conflicts.siblings_at_end", *_MAIN),
-        ("fault-conflicts", "conflicting writes during the fault", f"{DURING_FAULTS}.conflicts"),
+        ("stale-age-max", "age of stale reads, maximum", "staleness.max_age_ms"),
+        ("siblings-left", "keys with siblings at the end", "conflicts.siblings_at_end", *_MAIN),
+        ("fault-conflicts", "conflicting writes {window}", f"{DURING_FAULTS}.conflicts"),
         ("baseline-conflicts", "conflicting writes before the fault", "windows.before.conflicts"),
-        ("sibling-sets", "times that a key got several values", "conflicts.sibling_sets"),
-        ("most-siblings", "most values of one key", "conflicts.sibling_count_max"),
+        ("sibling-sets", "sibling sets created", "conflicts.sibling_sets"),
+        ("most-siblings", "siblings per key, maximum", "conflicts.sibling_count_max"),
         ("sibling-sets-resolved", "conflicts resolved by clients", "conflicts.resolved", _NEITHER),
-        ("concurrent-writes", "acknowledged writes that overlapped another unseen",
+        ("concurrent-writes", "concurrent acknowledged writes",
          "conflicts.concurrent_writes", _NEITHER),
-        ("dropped-versions", "versions dropped by their timestamp",
+        ("dropped-versions", "versions dropped by last-write-wins",
          "conflicts.dropped_by_timestamp", *_INSIDE),
-        ("linearizability-violations", "violations of linearizability",
+        ("linearizability-violations", "linearizability violations",
          "findings.linearizability.violations"),
-        ("time-travels", "reads that went back to an older value",
+        ("time-travels", "monotonic-read violations",
          "findings.monotonic-reads.violations"),
-        ("causality-violations", "reads of an effect without its cause",
+        ("causality-violations", "causal consistency violations",
          "findings.causal.violations"),
         ("lost-elements", "elements lost", "findings.elements.counts.lost"),
         ("lost-increments", "counter increments lost", "findings.counter.counts.lost", *_MAIN),
-        ("miscounts", "reads of a counter that can't be right", "findings.counter.violations"),
-        ("money-left", "money in all accounts at the end", "findings.money.counts.left",
+        ("miscounts", "impossible counter reads", "findings.counter.violations"),
+        ("money-left", "final total of all accounts", "findings.money.counts.left",
          _NUMBER, _NEITHER),
-        ("wrong-sums", "wrong sums of all accounts", "findings.money.counts.wrong_sums"),
-        ("half-orders", "orders with missing items, or those of another",
+        ("wrong-sums", "reads with a wrong account total", "findings.money.counts.wrong_sums"),
+        ("half-orders", "orders with missing or mixed-up items",
          "findings.orders.violations"),
-        ("nobody-on-call", "times that nobody was on call", "findings.on-call.violations"),
-        ("disagreements", "times that two readers disagreed about which post came first",
+        ("nobody-on-call", "reads with no doctor on call (write skew)",
+         "findings.on-call.violations"),
+        ("disagreements", "contradictory post orders (long fork)",
          "findings.posts.violations"),
-        ("isolation-level", "isolation level that transactions kept",
+        ("isolation-level", "strongest isolation level satisfied",
          "findings.isolation.counts.levels_held", _LEVEL, _MORE),
         ("failed-visible", "failed writes that became visible", "conflicts.failed_visible"),
-        ("unknown-visible", "writes of unknown outcome that took effect",
+        ("unknown-visible", "writes with unknown outcome that took effect",
          "conflicts.unknown_visible", _NEITHER),
-        ("deletes-undone", "deletes undone by an old copy", "conflicts.repairs.deletes_undone"),
-        ("split-brains", "times that two leaders acknowledged writes at once",
+        ("deletes-undone", "deletes undone by a stale replica", "conflicts.repairs.deletes_undone"),
+        ("split-brains", "split brains (two leaders accepted writes)",
          "split_brains.count"),
         ("split-brain-lost", "writes lost in a split brain", "split_brains.*.lost_count"),
-        ("dropped-acknowledged", "acknowledged log entries dropped by a returning leader",
+        ("dropped-acknowledged", "acknowledged log entries truncated by the old leader",
          "failovers.*.truncated_acknowledged", *_INSIDE),
     ),
     *_rows(
@@ -244,30 +251,30 @@ MEASURES: tuple[Measure, ...] = (
         ("elected", "new leader elected after", "failovers.*.steps.elected.after_fault_ns"),
         ("first-write", "first write acknowledged after",
          "failovers.*.steps.first_acknowledged_write.after_fault_ns"),
-        ("recovered", "served as before the fault again after",
+        ("recovered", "recovered to 95 % of baseline after",
          "failovers.*.steps.back_to_95_%.after_fault_ns"),
-        ("predicted-detection", "detection predicted from the timeouts",
+        ("predicted-detection", "predicted failure detection time",
          "failovers.*.prediction.detected_ns", _NEITHER),
         ("failover-write-outage", "write outage after the fault", "failovers.*.write_outage_ns"),
         ("failover-read-outage", "read outage after the fault", "failovers.*.read_outage_ns"),
-        ("failovers", "faults with a failover ledger", "failovers.count", _NEITHER),
+        ("failovers", "faults analysed for failover", "failovers.count", _NEITHER),
         ("failover-elections", "elections after the fault", "failovers.*.elections", *_INSIDE),
         ("elections", "elections", "leadership.elections", *_INSIDE),
         ("unnecessary-elections", "unnecessary elections (the leader was healthy)",
          "leadership.needless", *_INSIDE),
-        ("leader-changes", "changes of the leader", "leadership.changes"),
-        ("terms", "terms used up", "leadership.terms"),
+        ("leader-changes", "leader changes", "leadership.changes"),
+        ("terms", "new terms", "leadership.terms"),
         ("split-votes", "split votes", "leadership.split_votes", *_INSIDE),
-        ("pre-votes", "rounds of pre-votes", "leadership.pre_votes", *_INSIDE_NEITHER),
-        ("leases", "leases that leaders held", "leases.count", *_INSIDE_NEITHER),
-        ("old-leader-back", "old leader a follower again after",
+        ("pre-votes", "pre-vote rounds", "leadership.pre_votes", *_INSIDE_NEITHER),
+        ("leases", "leader leases", "leases.count", *_INSIDE_NEITHER),
+        ("old-leader-back", "old leader rejoined as follower after",
          "failovers.*.old_leader_returned_after_ns"),
-        ("dropped-entries", "log entries dropped by a returning leader",
+        ("dropped-entries", "log entries truncated by the old leader",
          "failovers.*.truncated_entries", *_INSIDE),
     ),
     *_rows(
         Subject.REPAIR,
-        ("converged", "replicas equal after healing within", "convergence.after_heal_ns", *_MAIN),
+        ("converged", "convergence time after healing", "convergence.after_heal_ns", *_MAIN),
         ("replication-lag-p50", "replication lag, median", "replication_lag.p50_ms", *_INSIDE),
         ("replication-lag-p99", "replication lag, 99th percentile",
          "replication_lag.p99_ms", *_INSIDE),
@@ -275,45 +282,45 @@ MEASURES: tuple[Measure, ...] = (
         ("unreplicated-writes", "acknowledged writes that never reached every replica",
          "replication_lag.unreplicated_share", *_INSIDE),
         ("compared-keys", "keys whose replicas were compared", "convergence.keys", _NEITHER),
-        ("differing-at-heal", "keys whose replicas differed when healed",
+        ("differing-at-heal", "divergent keys at healing",
          "convergence.differing_at_heal"),
-        ("differing-at-end", "keys whose replicas differ at the end",
+        ("differing-at-end", "divergent keys at the end",
          "convergence.differing_at_end.count"),
         ("read-repairs", "read repairs", "conflicts.read_repairs", *_INSIDE_NEITHER),
         ("hints-stored", "hints stored", "conflicts.repairs.hints_stored", *_INSIDE_NEITHER),
         ("hints-delivered", "hints delivered",
          "conflicts.repairs.hints_delivered", *_INSIDE_NEITHER),
         ("hints-expired", "hints expired", "conflicts.repairs.hints_expired", *_INSIDE),
-        ("handoff-time", "hints brought to a returning node within", "handoffs.*.duration_ns"),
-        ("handoff-p90", "latency while hints were delivered, 90th percentile",
+        ("handoff-time", "longest hinted handoff", "handoffs.*.duration_ns"),
+        ("handoff-p90", "latency during hinted handoff, 90th percentile",
          "handoffs.*.during.p90_ms"),
-        ("handoff-p99", "latency while hints were delivered, 99th percentile",
+        ("handoff-p99", "latency during hinted handoff, 99th percentile",
          "handoffs.*.during.p99_ms"),
-        ("hints-refused", "hints refused for a node that was away",
+        ("hints-refused", "hints refused for an unavailable node",
          "handoffs.*.refused_count", *_INSIDE),
-        ("merkle-keys", "keys brought up to date by Merkle trees",
+        ("merkle-keys", "keys repaired by anti-entropy (Merkle trees)",
          "conflicts.repairs.merkle_keys_synced", *_INSIDE_NEITHER),
-        ("snapshots", "followers brought up to date by a snapshot",
+        ("snapshots", "snapshots installed on followers",
          "snapshots.count", *_INSIDE_NEITHER),
-        ("snapshot-time", "longest install of a snapshot", "snapshots.*.duration_ns"),
+        ("snapshot-time", "longest snapshot installation", "snapshots.*.duration_ns"),
         ("snapshot-bytes", "size of the largest snapshot", "snapshots.*.bytes"),
-        ("snapshot-p99", "latency while a snapshot was installed, 99th percentile",
+        ("snapshot-p99", "latency during snapshot installation, 99th percentile",
          "snapshots.*.during.p99_ms"),
-        ("member-change", "longest change of members", "member_changes.*.duration_ns"),
-        ("member-change-p90", "latency while members changed, 90th percentile",
+        ("member-change", "longest membership change", "member_changes.*.duration_ns"),
+        ("member-change-p90", "latency during membership changes, 90th percentile",
          "member_changes.*.during.p90_ms"),
-        ("taken-for-dead", "times that a node was taken for dead",
+        ("taken-for-dead", "times a node was suspected to be down",
          "conflicts.repairs.taken_for_dead", *_INSIDE),
-        ("gossip-nodes", "nodes that gossiped", "gossip.nodes", _NEITHER),
-        ("gossip-news", "pieces of news spread by gossip", "gossip.count", _NEITHER),
-        ("gossip-rounds", "rounds of gossip until all knew, on average",
+        ("gossip-nodes", "nodes in the gossip protocol", "gossip.nodes", _NEITHER),
+        ("gossip-news", "gossip updates", "gossip.count", _NEITHER),
+        ("gossip-rounds", "gossip rounds to reach all nodes, mean",
          "gossip.rounds_mean", _NUMBER),
-        ("gossip-rounds-worst", "rounds of gossip until all knew, at most", "gossip.rounds_worst"),
-        ("push-pull-rounds", "rounds that push-pull takes in theory",
+        ("gossip-rounds-worst", "gossip rounds to reach all nodes, maximum", "gossip.rounds_worst"),
+        ("push-pull-rounds", "rounds of ideal push-pull gossip",
          "gossip.push_pull_rounds", _NUMBER, _NEITHER),
-        ("push-pull-ratio", "rounds of gossip over those of push-pull",
+        ("push-pull-ratio", "ratio of gossip rounds to ideal push-pull",
          "gossip.push_pull_ratio", _NUMBER),
-        ("gossip-unheard", "pieces of news that did not reach all", "gossip.unheard"),
+        ("gossip-unheard", "gossip updates that missed a node", "gossip.unheard"),
     ),
     *_rows(
         Subject.COST,
@@ -323,9 +330,9 @@ MEASURES: tuple[Measure, ...] = (
         ("region-bytes", "bytes between regions per operation sent",
          "region_bytes_per_operation", *_INSIDE),
         ("cpu", "CPU time of all nodes per operation sent", "cpu_us_per_operation"),
-        ("busiest-node", "share of the busiest node in the CPU time", "busiest_node_share"),
-        ("fdatasync-p50", "fdatasync of this disk, median", "fdatasync_ms_p50", _NEITHER),
-        ("fdatasync-p99", "fdatasync of this disk, 99th percentile", "fdatasync_ms_p99", _NEITHER),
+        ("busiest-node", "busiest node's percentage of CPU time", "busiest_node_share"),
+        ("fdatasync-p50", "fdatasync latency, median", "fdatasync_ms_p50", _NEITHER),
+        ("fdatasync-p99", "fdatasync latency, 99th percentile", "fdatasync_ms_p99", _NEITHER),
     ),
 )  # fmt: skip
 
@@ -344,7 +351,7 @@ def find_measure(name: str) -> Measure | None:
         return replace(
             of_all,
             name=name,
-            label=of_all.label.replace("the fault", f"fault {numbered[1]}"),
+            label=of_all.label_for(window=f"during fault {numbered[1]}"),
             path=of_all.path.replace(DURING_FAULTS, f"{DURING_FAULTS}_fault_{numbered[1]}"),
         )
     window = _WINDOW.match(name)
@@ -354,7 +361,7 @@ def find_measure(name: str) -> Measure | None:
         and (template := _BY_PATH.get(_WINDOW.sub(DURING_FAULTS, name)))
     ):
         when = window[0].removeprefix("windows.").replace("_", " ")
-        return replace(template, label=template.label.replace("during the fault", when), path=name)
+        return replace(template, label=template.label_for(window=when), path=name)
     path = _POSITION.sub("*", name, count=1)
     other = path.removesuffix("_ms") + "_ns" if path.endswith("_ms") else path
     return _BY_NAME.get(name) or _BY_PATH.get(path) or _BY_PATH.get(other)
@@ -432,7 +439,7 @@ def answer_problems(template: str) -> Iterator[str]:
     if "[" in outside or "]" in outside:
         yield "its brackets do not match"
     for name, _ in FIELD.findall(outside):
-        yield f"{{{name}}} stands outside of brackets: nobody knows of which side"
+        yield f"{{{name}}} is outside brackets; enclose it in [...] to repeat it for each side"
     for name, _ in FIELD.findall(template):
         if name not in (SYSTEM, LEADER_REGION) and find_measure(name) is None:
-            yield f"{{{name}}} is no measure{suggest_measure(name)}"
+            yield f"{{{name}}} is not a metric{suggest_measure(name)}"

@@ -1,4 +1,4 @@
-"""The run as a whole: expectations, the overall verdict, JSON, and the same findings every time."""
+"""Findings of a whole run: expectations, the overall verdict, JSON and determinism."""
 
 import json
 from copy import deepcopy
@@ -56,21 +56,21 @@ def expects(side: Family, check: str, verdict: str) -> Expectation:
 # The verdict of a run.
 
 
-def test_a_run_without_a_broken_promise_is_valid() -> None:
-    found = run(valid_sides())
-    assert list(found.sides) == ["leader", "leaderless"]
-    assert found.verdict is Verdict.VALID
-    assert found.sides["leaderless"].verdict is Verdict.VALID
+def test_a_run_without_a_violated_guarantee_is_valid() -> None:
+    result = run(valid_sides())
+    assert list(result.sides) == ["leader", "leaderless"]
+    assert result.verdict is Verdict.VALID
+    assert result.sides["leaderless"].verdict is Verdict.VALID
 
 
-def test_what_nobody_promised_fails_no_run() -> None:
+def test_a_violation_of_a_property_that_is_not_guaranteed_fails_no_run() -> None:
     sides = valid_sides()
     sides["leaderless"], _ = vanished_write(sides["leaderless"])
-    assert run(sides).verdict is Verdict.VIOLATED  # siblings promise it
+    assert run(sides).verdict is Verdict.VIOLATED  # a store with siblings guarantees this
     sides["leaderless"].promises = replace(SIBLINGS, durable=False)
-    found = run(sides)
-    assert found.sides["leaderless"].findings["conflicts"].verdict is Verdict.VIOLATED
-    assert found.verdict is Verdict.VALID
+    result = run(sides)
+    assert result.sides["leaderless"].findings["conflicts"].verdict is Verdict.VIOLATED
+    assert result.verdict is Verdict.VALID
 
 
 @pytest.mark.parametrize(
@@ -86,31 +86,33 @@ def test_expectations_about_data_decide_for_a_side_without_guarantees(
 
 
 def test_a_latency_bound_does_not_pass_a_side_without_guarantees() -> None:
-    """Whatever else was as expected: in words, as an error in JUnit, and in the verdict."""
+    """The summary, JUnit and the verdict all show it, even if every expectation was met."""
     sides = valid_sides()
     sides["leaderless"].promises = Promises("Nothing.", has_leader=False)
-    found = run(sides, Expectation("expect[1]", LEADERLESS, measure="write-p50", below=1e6))
-    assert found.expectations[0].verdict is Verdict.VALID
-    assert found.verdict is Verdict.UNKNOWN
-    found.answer = "Something was measured."
-    summary = summarize(found)
-    assert "Dynamo promises nothing that could be judged; 1 of 1 exp" in summary.as_expected
+    result = run(sides, Expectation("expect[1]", LEADERLESS, measure="write-p50", below=1e6))
+    assert result.expectations[0].verdict is Verdict.VALID
+    assert result.verdict is Verdict.UNKNOWN
+    result.answer = "Something was measured."
+    summary = summarize(result)
+    assert "Dynamo makes no guarantees that can be checked; 1 of 1 exp" in summary.as_expected
     cases = ElementTree.fromstring(junit_xml(summary)).findall("*[2]/testcase/error")
-    assert [each.get("message") for each in cases] == ["it promises nothing that could be judged"]
+    assert [element.get("message") for element in cases] == [
+        "it makes no guarantees that can be checked"
+    ]
 
 
-def test_what_could_not_be_judged_stands_beside_its_reason() -> None:
+def test_an_inconclusive_check_is_shown_with_its_reason() -> None:
     sides = valid_sides()
     sides["leader"].faults[0].effective = False
-    found = run(sides)
-    reason = "could not be judged: fault 1 (kill n2) left no evidence that it took effect"
-    summary = summarize(found)
-    assert f"Raft {reason}; Dynamo kept its promises." in summary.verdict_words
+    result = run(sides)
+    reason = "could not be checked: fault 1 (kill n2) left no evidence that it took effect"
+    summary = summarize(result)
+    assert f"Raft {reason}; Dynamo met its guarantees." in summary.verdict_words
     assert reason in junit_xml(summary)
     assert reason in markdown(summary)
 
 
-def test_a_broken_promise_fails_a_run_unless_it_was_expected() -> None:
+def test_a_violated_guarantee_fails_a_run_unless_it_was_expected() -> None:
     sides = valid_sides()
     sides["leader"], _ = backward_read(sides["leader"])
     assert run(sides).verdict is Verdict.VIOLATED
@@ -121,14 +123,14 @@ def test_a_broken_promise_fails_a_run_unless_it_was_expected() -> None:
 
 
 def test_an_expectation_that_is_not_met_fails_the_run() -> None:
-    found = run(valid_sides(), expects(LEADER, "durability", "violated"))
-    (result,) = found.expectations
+    actual = run(valid_sides(), expects(LEADER, "durability", "violated"))
+    (result,) = actual.expectations
     assert (result.verdict, result.words) == (Verdict.VIOLATED, "durability is violated")
     assert result.observed.startswith("valid: 0 of")
-    assert found.verdict is Verdict.VIOLATED
+    assert actual.verdict is Verdict.VIOLATED
 
 
-def test_what_is_unknown_is_neither_met_nor_broken() -> None:
+def test_an_unknown_result_neither_meets_nor_fails_an_expectation() -> None:
     sides = valid_sides()
     sides["leader"].faults[0].effective = False
     expectations = [
@@ -138,18 +140,18 @@ def test_what_is_unknown_is_neither_met_nor_broken() -> None:
         Expectation("expect[4]", LEADER, measure="writes.p99_ms", below=0),
         Expectation("expect[5]", LEADER, measure="failovers.9.write_outage_ms", below=1),
     ]
-    found = run(sides, *expectations)
-    assert [each.verdict for each in found.expectations] == [
+    result = run(sides, *expectations)
+    assert [outcome.verdict for outcome in result.expectations] == [
         *(Verdict.UNKNOWN,) * 3,
         Verdict.VIOLATED,
         Verdict.UNKNOWN,
     ]
-    assert "left no evidence" in found.expectations[0].observed
-    assert "without evidence of fault 1" in found.expectations[2].observed
+    assert "left no evidence" in result.expectations[0].observed
+    assert "but fault 1 left no evidence" in result.expectations[2].observed
     assert run(sides, expectations[0]).verdict is Verdict.UNKNOWN
 
 
-def test_on_a_machine_that_was_too_busy_only_harm_to_data_is_judged() -> None:
+def test_on_a_busy_machine_only_data_anomalies_are_conclusive() -> None:
     expectations = [
         Expectation("expect[1]", LEADER, measure="writes.p99_ms", below=1e9),
         Expectation("expect[2]", LEADER, measure="writes.p99_ms", below=0),
@@ -158,12 +160,12 @@ def test_on_a_machine_that_was_too_busy_only_harm_to_data_is_judged() -> None:
     ]
     sides = valid_sides()
     sides["leader"].machine = MachineReport(0.24, 0.26)
-    found = run(sides, *expectations)
-    assert {each.verdict for each in found.expectations} == {Verdict.UNKNOWN}
-    assert found.expectations[0].observed.endswith(" ms, on a machine that was too busy")
+    result = run(sides, *expectations)
+    assert {outcome.verdict for outcome in result.expectations} == {Verdict.UNKNOWN}
+    assert result.expectations[0].observed.endswith(" ms (inconclusive: the machine was too busy)")
     assert run(sides).verdict is Verdict.UNKNOWN
     sides["leader"], _ = lost_write(sides["leader"])
-    verdicts = [each.verdict for each in run(sides, *expectations).expectations]
+    verdicts = [outcome.verdict for outcome in run(sides, *expectations).expectations]
     assert verdicts == [Verdict.UNKNOWN, Verdict.UNKNOWN, Verdict.VIOLATED, Verdict.VALID]
     assert run(sides).verdict is Verdict.VIOLATED
 
@@ -175,18 +177,18 @@ def test_an_interrupted_run_is_unknown_and_one_without_sides_too() -> None:
     assert run({}).verdict is Verdict.UNKNOWN
 
 
-def test_a_side_that_did_not_run_is_not_judged() -> None:
+def test_expectations_of_a_side_that_did_not_run_are_skipped() -> None:
     sides = valid_sides()
     del sides["leaderless"]
-    found = run(sides, expects(LEADERLESS, "durability", "valid"))
-    assert found.expectations == []
-    assert found.verdict is Verdict.VALID
+    result = run(sides, expects(LEADERLESS, "durability", "valid"))
+    assert result.expectations == []
+    assert result.verdict is Verdict.VALID
 
 
-# Measures.
+# Metrics.
 
 
-def test_measures_are_found_by_their_path() -> None:
+def test_metrics_are_found_by_their_path() -> None:
     script = Script(load_ms=1_000)
     script.fault("partition", ["n1"], 100, 900, sides=[["n1", "c1"], ["n2", "n3", "n4", "n5"]])
     script.write("c1", "k", 200, 212)
@@ -222,20 +224,20 @@ def test_measures_are_found_by_their_path() -> None:
 @pytest.mark.parametrize(
     ("path", "problem"),
     [
-        ("write.p99_ms", "the findings of a side has no 'write'; did you mean 'writes'?"),
-        ("writes.p98_ms", "'writes' has no 'p98_ms'; did you mean 'p99_ms'?"),
-        ("findings.durabilty.violations", "'durabilty' is no check; did you mean 'durability'?"),
+        ("write.p99_ms", "top level of the findings has no field 'write'; did you mean 'writes'?"),
+        ("writes.p98_ms", "'writes' has no field 'p98_ms'; did you mean 'p99_ms'?"),
+        ("findings.durabilty.violations", "'durabilty' is not a check; did you mean 'durability'?"),
         ("failovers.first.failed", "'failovers' is a list: expected a position, '*' or 'count'"),
-        ("writes", "not a number but a whole group"),
-        ("title", "not a number but a whole group"),
-        ("writes.count.more", "'writes.count' is no group of measures"),
-        ("", "there is no measure ''"),
+        ("writes", "is text or a group of metrics"),
+        ("title", "is text or a group of metrics"),
+        ("writes.count.more", "'writes.count' is a single value"),
+        ("", "unknown metric ''"),
     ],
 )
-def test_a_path_that_leads_nowhere_is_told_before_the_run(path: str, problem: str) -> None:
-    told = measure_problem(path)
-    assert told is not None
-    assert problem in told
+def test_an_invalid_metric_path_is_rejected_before_the_run(path: str, problem: str) -> None:
+    message = measure_problem(path)
+    assert message is not None
+    assert problem in message
     assert measure(analyse(valid_register(Random(1))), path) is None
 
 
@@ -250,11 +252,11 @@ def test_bounds_are_open_and_equality_is_exact() -> None:
     both = Expectation("expect[1]", LEADER, measure="failovers.count", above=0.5, below=2)
     assert (
         run(sides, both).expectations[0].words
-        == "faults with a failover ledger is above 0.5 and below 2"
+        == "faults analysed for failover is above 0.5 and below 2"
     )
 
 
-def test_every_check_says_what_it_finds_and_where_that_comes_from() -> None:
+def test_every_check_has_a_description_and_a_source() -> None:
     names = known_checks()
     assert len(set(names)) == len(names)
     assert {"linearizability", "durability", "conflicts", "convergence"} <= set(names)
@@ -265,7 +267,7 @@ def test_every_check_says_what_it_finds_and_where_that_comes_from() -> None:
         assert check.source
 
 
-# The same findings, every time and everywhere.
+# Determinism and storage.
 
 
 def test_findings_survive_json() -> None:
@@ -275,19 +277,19 @@ def test_findings_survive_json() -> None:
             "leaderless": valid_leaderless(Random(seed)),
         }
         sides["leader"], _ = lost_write(sides["leader"])
-        found = run(sides, expects(LEADER, "durability", "violated"))
-        text = findings_to_json(found)
-        assert findings_from_json(text) == found
+        result = run(sides, expects(LEADER, "durability", "violated"))
+        text = findings_to_json(result)
+        assert findings_from_json(text) == result
         assert findings_to_json(findings_from_json(text)) == text
 
 
-def test_findings_that_are_none_are_refused_with_their_place() -> None:
+def test_invalid_findings_are_rejected_with_the_location_of_the_error() -> None:
     record = json.loads(findings_to_json(run(valid_sides())))
     slow = deepcopy(record)
     slow["sides"]["leader"]["writes"]["p99_ms"] = "fast"
     buckets = deepcopy(record)
     buckets["sides"]["leader"]["availability"]["reads"]["buckets"] = [[1, 2]]
-    for bad, told in (
+    for bad, message in (
         ("{", "x.json: line 1, column 2"),
         ("[]", "x.json: expected findings, as a JSON object"),
         (json.dumps(record | {"format": 0}), "x.json: format is 0, expected 1 to 3"),
@@ -299,16 +301,16 @@ def test_findings_that_are_none_are_refused_with_their_place() -> None:
     ):
         with pytest.raises(ConfigError) as caught:
             findings_from_json(bad, "x.json")
-        assert told in str(caught.value)
+        assert message in str(caught.value)
 
 
 def test_findings_of_an_earlier_version_can_still_be_read() -> None:
-    found = run(valid_sides())
-    record = json.loads(findings_to_json(found))
-    del record["answer"]  # came later
-    record["sides"]["leader"]["burnt_terms"] = 3  # has gone since
-    found.answer = ""
-    assert findings_from_json(json.dumps(record)) == found
+    result = run(valid_sides())
+    record = json.loads(findings_to_json(result))
+    del record["answer"]  # added in a later version
+    record["sides"]["leader"]["burnt_terms"] = 3  # removed in a later version
+    result.answer = ""
+    assert findings_from_json(json.dumps(record)) == result
 
 
 def test_a_stored_history_gives_the_same_findings(tmp_path: Path) -> None:
@@ -318,8 +320,8 @@ def test_a_stored_history_gives_the_same_findings(tmp_path: Path) -> None:
         assert analyse(read_history(tmp_path)) == analyse(history)
 
 
-def test_a_history_that_names_no_promises_is_still_judged() -> None:
-    """Format 1 left them to the names of settings."""
+def test_a_history_without_stored_guarantees_is_still_checked() -> None:
+    """In format 1 the guarantees are inferred from the settings."""
     folder = TESTS / "support" / "history_of_format_1"
     raft, dynamo = (read_history(folder / side) for side in ("leader", "leaderless"))
     assert raft.promises.one_order
@@ -334,16 +336,16 @@ def test_a_history_that_names_no_promises_is_still_judged() -> None:
         assert analyse(history).findings["durability"].verdict is Verdict.VALID
 
 
-def test_a_stored_run_is_judged_where_its_backend_is_not_installed(tmp_path: Path) -> None:
+def test_a_stored_run_is_checked_without_its_backend_installed(tmp_path: Path) -> None:
     """There is no plan.json here, which could only be read with the backends."""
     expected = (expects(LEADER, "durability", "valid"),)
     header = RunHeader("sample", "A sample", "Is it?", 7, 0, {}, "again", expected)
     (tmp_path / "run.json").write_text(json.dumps(msgspec.to_builtins(header)))
     (tmp_path / "leader").mkdir()
     write_history(replace(valid_register(Random(1)), backend="elsewhere"), tmp_path / "leader")
-    found = check_run(tmp_path)
-    assert found.sides["leader"].backend == "elsewhere"
-    assert [each.verdict for each in found.expectations] == [Verdict.VALID]
+    result = check_run(tmp_path)
+    assert result.sides["leader"].backend == "elsewhere"
+    assert [outcome.verdict for outcome in result.expectations] == [Verdict.VALID]
 
 
 def test_only_the_seconds_differ_between_analyses() -> None:
@@ -366,12 +368,12 @@ def test_analysis_changes_no_history() -> None:
         assert history == before
 
 
-def test_nothing_of_a_run_is_needed_to_be_analysed() -> None:
-    """An interrupted start leaves no operations, no events, no samples: no check may fall over."""
+def test_an_empty_history_can_be_analysed() -> None:
+    """An interrupted start leaves no operations, no events, no samples: no check may crash."""
     for register in (True, False):
         history = Script(register=register, load_ms=0).history
         history.interrupted = True
-        found = analyse(history)
-        assert found.verdict is Verdict.UNKNOWN
-        assert found.throughput_per_s == 0
-        assert measure(found, "write-outage") is None
+        result = analyse(history)
+        assert result.verdict is Verdict.UNKNOWN
+        assert result.throughput_per_s == 0
+        assert measure(result, "write-outage") is None

@@ -23,9 +23,9 @@ def caveats(template: str, sides: Mapping[str, SideFindings]) -> Iterator[str]:
             if finding.promised and finding.verdict is Verdict.VIOLATED
         ]
         if violated and not harm:
-            yield f"{side.title} broke a promise: {violated[0][:1].lower()}{violated[0][1:]}."
+            yield f"{side.title} violated a guarantee: {violated[0][:1].lower()}{violated[0][1:]}."
         if not side.operations.get("ok"):
-            yield f"{side.title} acknowledged nothing."
+            yield f"{side.title} acknowledged no operations."
 
 
 def _harm(template: str, side: SideFindings) -> Iterator[str]:

@@ -21,8 +21,8 @@ _REPLACEMENTS = {
 _VIOLATIONS = (
     ("lost-increments", "lost {}", "increment"),
     ("lost-elements", "lost {}", "element"),
-    ("wrong-sums", "showed {} of all accounts", "wrong sum"),
-    ("half-orders", "showed {}", "partial order"),
+    ("wrong-sums", "returned {}", "wrong account total"),
+    ("half-orders", "returned {}", "incomplete order"),
     ("nobody-on-call", "had no doctor on call in {} (write skew)", "read"),
     ("disagreements", "showed posts in contradictory orders {} (long fork)", "time"),
 )
@@ -92,7 +92,7 @@ def unreported_anomalies(template: str, side: SideFindings) -> Iterator[str]:
     # The check counts a wrong final total as one violation more than the wrong sums.
     wrong_total = _value(side, "findings.money.violations") > _value(side, "wrong-sums")
     if wrong_total and "money-left" not in named:
-        yield f"ended with a wrong total of {_value(side, 'money-left'):,.0f} in all accounts"
+        yield f"ended with a wrong account total of {_value(side, 'money-left'):,.0f}"
     if "lww-discarded" not in named and (discarded := _value(side, "lww-discarded")):
         yield f"discarded {counted(discarded, 'write')} by last-write-wins"
     if "lost-updates" not in named and (updates := _value(side, "lost-updates")):

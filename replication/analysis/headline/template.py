@@ -1,6 +1,6 @@
 """The headline of a run: the scenario's answer template, filled in with the metrics of each side.
 
-``plan.measures`` defines the template syntax. A side that lacks a metric is left out of the
+``plan.metrics`` defines the template syntax. A side that lacks a metric is left out of the
 brackets that name it.
 """
 
@@ -31,7 +31,7 @@ from replication.plan.metrics import (
     metrics_in,
 )
 
-BUSY = "This machine was too busy: times and shares say nothing about either side."
+BUSY = "This machine was too busy: latencies and success rates are unreliable."
 CONTROL = "Control run, without faults:"
 _NEVER_HIDDEN = ("write-outage", "lost-writes", "lost-updates", "lww-discarded", "stale-reads")
 _SENTENCES = re.compile(r"(?<=\.) ")
@@ -47,7 +47,9 @@ def answer(template: str, sides: Mapping[str, SideFindings]) -> str:
     A side whose run failed is left out of the template, and its error is reported first.
     """
     failures = [
-        f"{side.title} broke: {side.problems[0]}." for side in sides.values() if side.problems
+        f"{side.title} failed to run: {side.problems[0]}."
+        for side in sides.values()
+        if side.problems
     ]
     sides = {name: side for name, side in sides.items() if not side.problems}
     template = with_loss_kinds(template, sides.values())

@@ -261,21 +261,21 @@ def _paired(write: Operation) -> PairedWrite:
 
 def _became(view: View, episode_of: dict[str, Episode], one: str, other: str) -> str:
     if view.history.promises.one_order:
-        return "one order: one replaced the other"
+        return "totally ordered: one overwrote the other"
     dropped = view.once(episodes).dropped
     for loser, winner in ((one, other), (other, one)):
         if dropped.get(loser) == winner:
-            return f"{loser} dropped by timestamp for {winner}"
+            return f"{loser} discarded by last-write-wins in favour of {winner}"
     episode = episode_of.get(one)
     if episode is not None and other in episode.versions and episode.dropped_by is None:
         return f"siblings, {ending(view, episode)[0]}"
     for write_id in (one, other):
         successors = view.once(covered_by).get(write_id)
         if successors:
-            return f"never met: {min(successors, key=end_ns).write_id} had replaced {write_id}"
+            return f"never siblings: {min(successors, key=end_ns).write_id} had replaced {write_id}"
     if dropped.keys() & {one, other}:
-        return "one dropped by timestamp for a third"
-    return "not seen together"
+        return "one discarded by last-write-wins in favour of a third write"
+    return "never observed together"
 
 
 def _conflicting_keys(
@@ -327,13 +327,13 @@ def _moment(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
     """Return the time of a key's most notable anomaly, and a caption that describes it."""
     for event in view.once(undone_deletes):
         if event.fields["key"] == key:
-            return event.time_ns, "a deleted version came back here"
+            return event.time_ns, "a deleted version reappeared here"
     for write in vanished:
         if write.key == key:
-            return write.invoke_ns, f"{write.write_id} was acknowledged here and vanished"
+            return write.invoke_ns, f"{write.write_id} was acknowledged here and then lost"
     for read, _ in view.once(stale_reads):
         if read.key == key:
-            return read.invoke_ns, f"{read.client} read a replaced version here"
+            return read.invoke_ns, f"{read.client} made a stale read here"
     key_episodes = [episode for episode in view.once(episodes).found if episode.key == key]
     if key_episodes:
         versions = max(key_episodes, key=lambda episode: episode.largest).versions
@@ -341,8 +341,8 @@ def _moment(view: View, key: str, vanished: list[Operation]) -> tuple[int, str]:
             view.writes[write_id].invoke_ns for write_id in versions if write_id in view.writes
         ]
         at_ns = min(begins, default=view.history.load_start_ns)
-        return at_ns, "it held the most siblings here"
+        return at_ns, "the key had the most siblings here"
     paired = view.once(pairs).get(key)
     if paired is not None:
-        return paired.first[0][0].invoke_ns, "it was written twice at once here"
-    return view.by_key[key][0].invoke_ns, "its replicas differed at the end"
+        return paired.first[0][0].invoke_ns, "the key had two concurrent writes here"
+    return view.by_key[key][0].invoke_ns, "the key's replicas differed at the end"

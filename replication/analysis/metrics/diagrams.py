@@ -9,7 +9,7 @@ from replication.analysis.records.diagrams import (
     OperationMark,
     SpaceTime,
 )
-from replication.analysis.records.service import FailoverStep
+from replication.analysis.records.service import FailoverStep, StepName
 from replication.analysis.view import View
 from replication.history import NodeEvent, Operation, Outcome, Phase
 
@@ -22,8 +22,8 @@ SPAN_NS_MAX = 5_000_000_000
 KEY_OPERATIONS_MAX = 22  # per key diagram: more would be unreadable
 KEY_BEFORE_MAX = 6  # how many of those may precede the conflict
 KEY_MARKS_MAX = 40
-# "Back to 95 %" may come much later, and single operations do not show it.
-_SHOWN_STEPS = ("detected", "elected", "clients redirected", "first acknowledged write")
+# Recovery to 95 % of the baseline may come much later, and single operations do not show it.
+_SHOWN_STEPS = (StepName.DETECTED, StepName.ELECTED, StepName.REDIRECTED, StepName.FIRST_WRITE)
 # Marker kind by event name; ``_kind`` handles events whose marker depends on their fields.
 _KINDS = {
     "log_truncated": "truncated",

@@ -51,6 +51,7 @@ from replication.analysis.records.service import (
     FailoverPrediction,
     FailoverStep,
     PartitionSide,
+    StepName,
 )
 from replication.analysis.view import FAIL, OK, UNKNOWN, Mask, Times, View, Window, end_ns, ended
 from replication.history import NodeEvent, Operation, Outcome
@@ -198,29 +199,30 @@ def _ledger(view: View, case: _Case, elected: Turn | None) -> Failover:
     report = Failover(fault.number, fault.words)
     report.left_the_leader_alone = has_leader and case.leader is None
 
-    def add(name: str, at_ns: int | None, detail: str = "") -> None:
+    def add(name: StepName, at_ns: int | None, detail: str = "") -> None:
         after_ns = None if at_ns is None else at_ns - case.at_ns
-        report.steps.append(FailoverStep(name, at_ns, after_ns, detail))
+        report.steps.append(FailoverStep(name.value, at_ns, after_ns, detail))
 
     detected = _detected(view, case)
     if detected is None:
-        add("detected", None, "not seen from outside" if view.history.polled_every_ns else "")
+        detail = "not observable from outside the database" if view.history.polled_every_ns else ""
+        add(StepName.DETECTED, None, detail)
     else:
-        add("detected", detected.time_ns, _missed(detected))
+        add(StepName.DETECTED, detected.time_ns, _missed(detected))
     if has_leader and elected is not None:
-        add("elected", elected.at_ns, f"{elected.node} in term {elected.term}")
-        add("clients redirected", *_redirected(view, case, elected))
+        add(StepName.ELECTED, elected.at_ns, f"{elected.node} in term {elected.term}")
+        add(StepName.REDIRECTED, *_redirected(view, case, elected))
     elif has_leader:
-        add("elected", None)
-        add("clients redirected", None)
+        add(StepName.ELECTED, None)
+        add(StepName.REDIRECTED, None)
     write = _first_write(view, case, elected)
     at_ns = None if write is None else write.complete_ns
     add(
-        "first acknowledged write",
+        StepName.FIRST_WRITE,
         at_ns,
         f"{write.write_id}{phrases.served(write)}" if write else "",
     )
-    add("back to 95 %", *recovery(view, case.window, at_ns))
+    add(StepName.RECOVERED, *recovery(view, case.window, at_ns))
     _count(view, case, report, max(case.window.end_ns, at_ns or 0))
     # If the leader was affected, count until the next fault: its return may cause an election too.
     until_ns = case.window.end_ns if case.leader is None else case.until_ns
@@ -266,7 +268,7 @@ def _missed(event: NodeEvent) -> str:
     silence = f" after {phrases.duration_ns(silence_ns)} of silence" if silence_ns else ""
     if event.name == "peer_suspected":
         return f"{event.node} suspected {event.fields.get('peer')}{silence}"
-    return f"{event.node} stood for election{silence}"
+    return f"{event.node} started an election{silence}"
 
 
 def _redirected(view: View, case: _Case, elected: Turn) -> tuple[int | None, str]:
@@ -414,11 +416,11 @@ def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | Non
     begin_ns = max(history.load_start_ns, window.start_ns - BEFORE_NS_MAX)
     before_ns = window.start_ns - begin_ns
     if before_ns < BEFORE_NS_MIN:
-        return None, "less than half a second of load before the fault to compare with"
+        return None, "no baseline: the workload ran for less than 0.5 s before the fault"
     served = _Served(view, window)
     due, done = (int(count) for count in served.count(begin_ns, window.start_ns))
     if done == 0:
-        return None, "nothing was acknowledged just before the fault to compare with"
+        return None, "no baseline: no operation was acknowledged just before the fault"
     if from_ns is None:
         return None, ""
     starts = np.arange(from_ns, history.load_end_ns - PROMPT_NS + 1, STEP_NS)
@@ -429,10 +431,10 @@ def recovery(view: View, window: Window, from_ns: int | None) -> tuple[int | Non
         enough &= done_then >= RECOVERED_SHARE * done * usual
     before = f"{_words(view, due, done, before_ns)} before the fault"
     if not enough.any():
-        return None, f"not before the load ended; {before}"
+        return None, f"not recovered when the workload ended; served {before}"
     start_ns = int(starts[np.argmax(enough)])
     now = _words(view, *(int(count) for count in served.count(start_ns, start_ns + PROMPT_NS)))
-    return start_ns, f"{_waited(window, start_ns)}{now} in the next half second, {before}"
+    return start_ns, f"{_waited(window, start_ns)}served {now} in the next 0.5 s, versus {before}"
 
 
 def _words(view: View, due: int, done: int, duration_ns: int = PROMPT_NS) -> str:
@@ -454,7 +456,7 @@ def _waited(window: Window, at_ns: int) -> str:
     if fault.momentary or fault.healed_ns is None or at_ns < fault.healed_ns - STEP_NS:
         return ""
     if fault.takes_down:
-        return "not until it was started again: "
+        return "not until the node was restarted: "
     return f"not until the {'partition healed' if fault.sides else 'fault ended'}: "
 
 

@@ -25,7 +25,7 @@ _SLOWEST_MAX = 500  # points reserved for the slowest operations
 
 def nearest_rank(ascending: Sequence[int] | Times, share: float) -> int:
     """Return the smallest value that at least ``share`` of the values do not exceed."""
-    assert len(ascending), "there is no percentile of nothing"
+    assert len(ascending), "a percentile needs at least one value"
     # 0.07 of 100 is 7.000000000000001 in binary, and means rank 7.
     rank = int(np.ceil(round(share * len(ascending), 9)))
     return int(ascending[max(rank, 1) - 1])
@@ -162,8 +162,8 @@ def _thinned(loaded: Columns, order: Times, taken: Times) -> tuple[Times, str]:
     kept = kept[np.argsort(loaded.intended[kept], kind="stable")]
     text = (
         f"{len(kept):,} of {len(order):,} operations shown: {len(shown_failures):,} of "
-        f"{len(failed):,} not acknowledged, the {len(slowest):,} slowest, and the others thinned "
-        "out evenly"
+        f"{len(failed):,} not acknowledged, the {len(slowest):,} slowest, and an even sample of "
+        "the rest"
     )
     return kept, text
 

@@ -261,7 +261,7 @@ def _end(view: View, lease: LeasePeriod, event: NodeEvent | None) -> None:
             lease.end_ns, lease.why = turn.at_ns, "the node stopped"
             return
     if event is not None:
-        renewed = "a new one" if event.fields.get("held") else ""
+        renewed = "replaced by a new lease" if event.fields.get("held") else ""
         lease.end_ns, lease.why = event.time_ns, str(event.fields.get("reason") or renewed)
 
 

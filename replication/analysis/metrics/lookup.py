@@ -10,7 +10,7 @@ A metric is addressed by a dotted path through the findings: field names, keys a
     availability.writes_of_the_minority_during_fault_1.ok_share
 
 "_" and "-" replace the spaces and dots of a name, and ``_ms`` gives a field that ends in ``_ns`` in
-milliseconds. ``plan.measures`` defines short names for common paths, and the headline syntax.
+milliseconds. ``plan.metrics`` defines short names for common paths, and the headline syntax.
 """
 
 import re
@@ -52,10 +52,10 @@ def measure_problem(path: str) -> str | None:
     walked: list[str] = []
     parts = measure_path(path).split(".")
     if len(parts) == 1 and _field_name(parts[0], _hints(SideFindings)) is None:
-        return f"there is no measure {path!r}{suggest_measure(path)}"
+        return f"unknown metric {path!r}{suggest_measure(path)}"
     for part in parts:
         kind = _without_none(kind)
-        where = f"'{'.'.join(walked)}'" if walked else "the findings of a side"
+        where = f"'{'.'.join(walked)}'" if walked else "the top level of the findings"
         if get_origin(kind) is list:
             element = get_args(kind)[0]
             named = isinstance(element, type) and "name" in _hints(element)
@@ -65,21 +65,21 @@ def measure_problem(path: str) -> str | None:
         elif get_origin(kind) is dict:
             checks = [check.name for check in CHECKS]
             if walked == ["findings"] and part not in checks:
-                return f"{part!r} is no check{_suggestion(part, checks)}"
+                return f"{part!r} is not a check{_suggestion(part, checks)}"
             kind = get_args(kind)[1]
         elif is_dataclass(kind) and isinstance(kind, type):
             hints = _hints(kind)
             name = _field_name(part, hints)
             if name is None:
-                return f"{where} has no {part!r}{_suggestion(part, list(hints))}"
+                return f"{where} has no field {part!r}{_suggestion(part, list(hints))}"
             kind = hints[name]
         else:
-            return f"{where} is no group of measures: nothing can follow it"
+            return f"{where} is a single value; remove the rest of the path"
         walked.append(part)
     kind = _without_none(kind)
     if kind is Any or (isinstance(kind, type) and issubclass(kind, _NUMBERS)):
         return None
-    return f"{path!r} is not a number but a whole group of measures, or text"
+    return f"{path!r} is text or a group of metrics; expected the path of a number"
 
 
 def _without_none(kind: Any) -> Any:

@@ -217,7 +217,7 @@ def visibility(
 
 def observed(delays: Draws) -> Sampler:
     """Return a sampler that draws from measured delays, with replacement."""
-    assert len(delays), "nothing was measured"
+    assert len(delays), "sampling needs at least one measured delay"
     return lambda rng, trials, replicas: rng.choice(delays, size=(trials, replicas))
 
 
@@ -271,7 +271,7 @@ def pbs(view: View) -> Pbs | None:
     )
     pairs = list(_pairs(view))
     if not pairs:
-        result.note = "no read followed an acknowledged write of its key while nothing failed"
+        result.note = "outside of faults, no read followed an acknowledged write to its key"
         return result
     _fill(result, pairs, _thresholds(view, result, {kind for _, _, kind in pairs}))
     return result

@@ -1,1 +1,1 @@
-"""Dataclasses that make up the findings, by subject: ``pictures``, ``data``, ``service``."""
+"""Dataclasses that make up the findings, by subject: data, service, windows and diagrams."""

@@ -11,11 +11,11 @@ class Conflict:
     """Concurrent versions of one key, and how the conflict ended."""
 
     key: str
-    at_ns: int
-    node: str | None
+    at_ns: int  # time at which the conflict was first observed, in ns since the run began
+    node: str | None  # node that first reported the conflict; None: unknown
     versions: list[dict[str, Any]]  # concurrent versions: write_id, dot, client, value, coordinator
-    ended: str  # "left as siblings", "resolved by <write id>", "dropped" or "dropped by timestamp"
-    ended_at_ns: int | None = None
+    ended: str  # how the conflict ended: "left as siblings", "resolved by <write id>", "dropped"
+    ended_at_ns: int | None = None  # time the conflict ended, in ns since the run began
 
 
 @dataclass(slots=True)
@@ -25,10 +25,10 @@ class VanishedWrite:
     write_id: str
     key: str
     value: str | None
-    acknowledged_ns: int
-    acknowledged_by: str | None
+    acknowledged_ns: int  # time of the write's acknowledgement, in ns since the run began
+    acknowledged_by: str | None  # node that acknowledged the write
     why: str  # explanation of how the write was lost
-    winner: str | None = None  # id of the write that replaced it
+    winner: str | None = None  # id of the write that replaced the lost one
     cause: str = ""  # cause of the loss: "clock skew", "tie", "concurrent", ...
 
 
@@ -38,8 +38,8 @@ class PairedWrite:
 
     write_id: str
     node: str | None
-    begun_ns: int
-    ended_ns: int | None
+    begun_ns: int  # invocation time of the write, in ns since the run began
+    ended_ns: int | None  # completion time of the write, in ns since the run began; None: never
     outcome: str
     context: list[str]  # ids of the writes that the writer had read
 
@@ -51,8 +51,8 @@ class ConcurrentPair:
     key: str
     first: PairedWrite
     second: PairedWrite  # the write that began later
-    apart_ns: int | None  # gap between the two writes; None: they overlapped
-    became: str
+    apart_ns: int | None  # gap between the two writes, in ns; None: they overlapped
+    became: str  # how the conflict between the two writes was resolved, as text
 
 
 @dataclass(slots=True)
@@ -63,19 +63,19 @@ class AppearedWrite:
     key: str
     outcome: str  # outcome that the client saw: "fail" or "unknown"
     error: str | None
-    told_ns: int | None  # time at which the client gave up on the write
-    seen_ns: int | None  # end of the first read that returned the write; None: stored, never read
+    told_ns: int | None  # time at which the client gave up on the write, in ns since the run began
+    seen_ns: int | None  # time of the write's first read, in ns since the run began; None: never
 
 
 @dataclass(slots=True)
 class ConflictingKey:
     key: str
-    pairs: int = 0
-    sibling_sets: int = 0
-    sibling_count_max: int = 0
-    vanished: int = 0
+    pairs: int = 0  # pairs of concurrent writes to the key
+    sibling_sets: int = 0  # number of times that the key got siblings
+    sibling_count_max: int = 0  # largest number of siblings that the key had at once
+    vanished: int = 0  # acknowledged writes to the key that were lost in conflicts
     undone: int = 0  # purged deletes that a stale replica undid, as reported by the nodes
-    appeared: int = 0
+    appeared: int = 0  # writes to the key that took effect without an acknowledgement
     stale_reads: int = 0
     differs: bool = False  # whether the key's replicas still differed at the end of the run
 
@@ -83,25 +83,25 @@ class ConflictingKey:
 @dataclass(slots=True)
 class ConflictLedger:
     concurrent_writes: int = 0  # acknowledged writes that overlapped another client's write
-    sibling_sets: int = 0
+    sibling_sets: int = 0  # number of times that a key got siblings
     siblings_at_end: int = 0  # keys that have siblings at the end of the run
-    sibling_count_max: int = 0
-    resolved: int = 0
-    dropped_by_timestamp: int = 0
+    sibling_count_max: int = 0  # largest number of siblings that a key had at once
+    resolved: int = 0  # sibling sets that a client resolved with a write
+    dropped_by_timestamp: int = 0  # versions that nodes dropped by last-write-wins
     read_repairs: int = 0
     lost_count: int | None = None  # acknowledged writes that the store dropped; a lower bound
-    lost_update_count: int | None = None  # None: the workload has no counters, sets or lists
+    lost_update_count: int | None = None  # lost updates; None: no counters, sets or lists
     lww_discarded_count: int | None = None  # acknowledged writes discarded by last-write-wins
     vanished: list[VanishedWrite] = field(default_factory=list)  # the first 100
     vanished_count: int | None = None  # writes lost in conflicts; None: puts overwrite by design
     conflicts: list[Conflict] = field(default_factory=list)  # the first 100
-    pair_count: int = 0
+    pair_count: int = 0  # pairs of concurrent writes to the same key
     pairs: list[ConcurrentPair] = field(default_factory=list)  # the first 100
     ended: dict[str, int] = field(default_factory=dict)  # sibling sets by how they ended
     resolvers: dict[str, int] = field(default_factory=dict)  # sibling sets resolved, by client
-    vanished_by_cause: dict[str, int] = field(default_factory=dict)
-    failed_visible: int = 0
-    unknown_visible: int = 0
+    vanished_by_cause: dict[str, int] = field(default_factory=dict)  # conflict losses by cause
+    failed_visible: int = 0  # writes that were reported as failed but took effect
+    unknown_visible: int = 0  # writes with unknown outcome that took effect
     appeared: list[AppearedWrite] = field(default_factory=list)  # the first 100
     worst_keys: list[ConflictingKey] = field(default_factory=list)  # the ten most affected
     open_sets: list[tuple[int, int]] = field(default_factory=list)  # (time, open sibling sets)
@@ -113,10 +113,10 @@ class ConflictLedger:
 class VisibilityBin:
     """Reads that began ``from_ms`` to ``to_ms`` after the newest write of their key had ended."""
 
-    from_ms: float
-    to_ms: float
-    reads: int
-    fresh: int
+    from_ms: float  # start of the bin, in ms after the write's acknowledgement
+    to_ms: float  # end of the bin, in ms after the write's acknowledgement
+    reads: int  # number of reads that began within the bin
+    fresh: int  # reads in the bin that returned the newest write
     predicted: float | None  # predicted fraction of fresh reads; None: no prediction
 
     @property
@@ -134,7 +134,7 @@ class Pbs:
     w: int
     # Fraction of the reads outside faults that returned one of the k newest versions, by k - 1.
     within_predicted: list[float]  # lower bounds on P(read is within k versions), for k = 1, 2, ...
-    within_measured: list[float]
+    within_measured: list[float]  # measured fraction of reads within k versions, for k = 1, 2, ...
     bins: list[VisibilityBin] = field(default_factory=list)
     rmse: float | None = None  # RMS error of the predicted fraction of fresh reads, over large bins
     rmse_by_chance: float | None = None  # RMS error expected from sampling noise alone
@@ -144,12 +144,12 @@ class Pbs:
 
 @dataclass(slots=True)
 class StaleRead:
-    operation: int
+    operation: int  # index of the read in the history
     client: str
     key: str
     node: str | None
-    at_ns: int  # invocation time of the read
-    age_ns: int
+    at_ns: int  # invocation time of the read, in ns since the run began
+    age_ns: int  # time from the missed write's acknowledgement to the read, in ns
     returned: list[str]  # ids of the writes that the read returned
 
 
@@ -161,23 +161,23 @@ class Staleness:
     acknowledged when the read began.
     """
 
-    judged: int = 0
-    stale: int = 0
-    share: float | None = None
-    p50_age_ms: float | None = None  # median age of the stale reads
-    p99_age_ms: float | None = None
-    max_age_ms: float | None = None
+    judged: int = 0  # number of reads that were checked for staleness
+    stale: int = 0  # number of stale reads
+    share: float | None = None  # stale reads as a fraction of the checked reads, 0 to 1
+    p50_age_ms: float | None = None  # median age of the stale reads, in ms
+    p99_age_ms: float | None = None  # 99th percentile of the age of stale reads, in ms
+    max_age_ms: float | None = None  # age of the stalest read, in ms
     worst: list[StaleRead] = field(default_factory=list)  # the ten stalest reads
 
 
 @dataclass(slots=True)
 class ConvergenceReport:
-    heal_ns: int
-    converged_ns: int | None  # time at which the replicas converged; None: not within the run
-    after_heal_ns: int | None
-    keys: int = 0
-    differing_at_heal: int | None = None
-    differing_at_end: list[str] = field(default_factory=list)
+    heal_ns: int  # time by which all faults were healed, in ns since the run began
+    converged_ns: int | None  # time of convergence, in ns since the run began; None: not reached
+    after_heal_ns: int | None  # time from healing to convergence, in ns; None: not reached
+    keys: int = 0  # number of keys whose replicas were compared
+    differing_at_heal: int | None = None  # keys whose replicas differed when the faults were healed
+    differing_at_end: list[str] = field(default_factory=list)  # keys still divergent at the end
     watched: list[tuple[int, int]] = field(default_factory=list)  # (time, divergent keys) samples
 
 
@@ -186,7 +186,7 @@ class ReplicationLag:
     """Time from a write's acknowledgement until the last replica of its key has stored it."""
 
     writes: int  # writes sampled for replication lag
-    p50_ms: float
+    p50_ms: float  # median time from acknowledgement until all replicas had a write, in ms
     p99_ms: float
     max_ms: float
     unreplicated_share: float  # fraction of sampled writes missing from a replica at the end

@@ -1,6 +1,7 @@
 """Findings about the service: availability, failovers and background maintenance."""
 
 from dataclasses import dataclass, field
+from enum import StrEnum
 
 from replication.analysis.records.diagrams import FailoverPicture
 
@@ -10,13 +11,13 @@ class Spread:
     """Propagation of one gossip update: a suspected node's announcement that it is alive."""
 
     node: str  # suspected node that announced it was alive
-    incarnation: int
-    begun_ns: int  # time of the announcement
-    heard: int  # other live nodes that received the announcement
-    of: int  # other nodes that were live at the announcement
-    ended_ns: int | None = None  # time by which all live nodes knew; None: not within the run
+    incarnation: int  # incarnation number that the node announced (SWIM)
+    begun_ns: int  # time of the announcement, in ns since the run began
+    heard: int  # number of other live nodes that received the announcement
+    of: int  # number of other nodes that were live at the announcement
+    ended_ns: int | None = None  # time all live nodes had the update, in ns since the run began
     last: str | None = None  # last node to receive the announcement
-    rounds: int | None = None  # gossip rounds begun until all live nodes knew
+    rounds: int | None = None  # gossip rounds until all live nodes had the update
 
 
 @dataclass(slots=True)
@@ -27,11 +28,11 @@ class Gossip:
     """
 
     nodes: int
-    round_ns: int
+    round_ns: int  # duration of one gossip round, in ns
     count: int  # gossip updates observed
     unheard: int  # gossip updates that had not reached all live nodes by the end
     rounds_mean: float | None  # mean number of rounds until an update reached all live nodes
-    rounds_worst: int | None
+    rounds_worst: int | None  # most rounds that an update took to reach all live nodes
     push_pull_rounds: float  # mean rounds of ideal push-pull gossip among as many nodes, simulated
     push_pull_ratio: float | None  # measured mean rounds divided by those of ideal push-pull
     log2_nodes: float
@@ -56,7 +57,7 @@ class Upkeep:
 
     start_ns: int
     end_ns: int
-    duration_ns: int
+    duration_ns: int  # duration of the background task, in ns
     during: Percentiles  # latencies of the acknowledged operations during the work
     before: Percentiles  # baseline: latencies between the warm-up and the first fault
 
@@ -67,8 +68,8 @@ class SnapshotInstall(Upkeep):
 
     node: str
     sender: str
-    index: int
-    bytes: int  # size of the snapshot
+    index: int  # last log index included in the snapshot
+    bytes: int  # size of the snapshot, in bytes
     bytes_sent: int | None = None  # bytes sent, including retransmissions; None: not reported
 
 
@@ -77,9 +78,9 @@ class Handoff(Upkeep):
     """Hinted handoff to a node, from its return until the last hint was acknowledged."""
 
     node: str
-    hints: int
-    bytes: int
-    senders: int  # nodes that delivered stored hints
+    hints: int  # number of hints delivered to the node
+    bytes: int  # total size of the delivered hints, in bytes
+    senders: int  # number of nodes that delivered stored hints
     refused: dict[str, int] = field(default_factory=dict)  # hints that were not stored, by reason
     refused_count: int = 0
 
@@ -88,9 +89,9 @@ class Handoff(Upkeep):
 class MemberChange(Upkeep):
     """A node joining, leaving or being replaced, from the request until all data had moved."""
 
-    words: str
+    words: str  # description of the membership change
     keys: int | None = None  # keys moved; None: not reported by the nodes
-    bytes: int | None = None
+    bytes: int | None = None  # bytes moved; None: not reported by the nodes
 
 
 @dataclass(slots=True)
@@ -101,15 +102,34 @@ class Availability:
     ok: int = 0
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # success rate of the group's requests after the warm-up
-    longest_outage_ns: int | None = None  # longest time with requests due and none served; 0: none
-    outage_start_ns: int | None = None  # start of the longest outage
-    outage_resolution_ns: int | None = None  # the shortest outage that the workload can show
-    due: int | None = None  # all requests of the group
+    ok_share: float | None = None  # success rate of the group's requests after the warm-up, 0 to 1
+    longest_outage_ns: int | None = None  # longest time with no due request served, in ns; 0: none
+    outage_start_ns: int | None = None  # start of the longest outage, in ns since the run began
+    outage_resolution_ns: int | None = None  # shortest outage the workload can detect, in ns
+    due: int | None = None  # number of requests in the group, whatever their outcome
     unserved: int | None = None  # failed or timed-out requests, except rejected compare-and-sets
     unavailable_buckets: int = 0  # 100 ms buckets in which operations ended but none succeeded
     # (ok, fail, unknown) per 100 ms
     buckets: list[tuple[int, int, int]] = field(default_factory=list)
+
+
+class StepName(StrEnum):
+    """The steps of a failover. Stored findings and metric paths depend on these values."""
+
+    DETECTED = "detected"
+    ELECTED = "elected"
+    REDIRECTED = "clients redirected"
+    FIRST_WRITE = "first acknowledged write"
+    RECOVERED = "back to 95 %"
+
+
+_STEP_LABELS: dict[str, str] = {
+    StepName.DETECTED: "failure detected",
+    StepName.ELECTED: "leader elected",
+    StepName.REDIRECTED: "clients redirected",
+    StepName.FIRST_WRITE: "first write acknowledged",
+    StepName.RECOVERED: "recovered to 95 % of baseline",
+}
 
 
 @dataclass(slots=True)
@@ -117,28 +137,33 @@ class FailoverStep:
     """One step of a failover, with its time and its delay after the fault."""
 
     name: str  # failover step: "detected", "elected", "first acknowledged write", "back to 95 %"
-    at_ns: int | None  # time of the step; None: not observed
-    after_fault_ns: int | None
-    detail: str = ""
+    at_ns: int | None  # time of the step, in ns since the run began; None: not observed
+    after_fault_ns: int | None  # time from the fault to the step, in ns; None: not observed
+    detail: str = ""  # evidence for the step, as text
+
+    @property
+    def label(self) -> str:
+        """The step's name as reports display it."""
+        return _STEP_LABELS.get(self.name, self.name)
 
 
 @dataclass(slots=True)
 class FailoverPrediction:
     """Failover times predicted from the timeouts (``replication.analysis.metrics.failover``)."""
 
-    detected_ns: int  # predicted mean time to detect the leader's failure
-    detected_low_ns: int  # 5th percentile of the predicted detection time
-    detected_high_ns: int  # 95th percentile of the predicted detection time
-    elected_ns: int | None  # predicted time to a new leader; None: vote round duration unknown
-    followers: int  # followers whose election timeouts race: those of the highest priority
-    timeout_min_ns: int  # minimum election timeout of the racing followers
-    timeout_max_ns: int
-    heartbeat_ns: int
+    detected_ns: int  # predicted mean time to detect the leader's failure, in ns
+    detected_low_ns: int  # 5th percentile of the predicted detection time, in ns
+    detected_high_ns: int  # 95th percentile of the predicted detection time, in ns
+    elected_ns: int | None  # predicted time to elect a leader, in ns; None: no prediction
+    followers: int  # number of followers that compete in the election (highest priority only)
+    timeout_min_ns: int  # minimum election timeout of the competing followers, in ns
+    timeout_max_ns: int  # maximum election timeout of the competing followers, in ns
+    heartbeat_ns: int  # the leader's heartbeat interval, in ns
     rounds: int  # voting rounds per election; 0: no voting, so no election is predicted
-    round_ns: int | None  # duration of a voting round: the median write latency before the fault
-    heard_ns: int = 0  # mean time from the leader's last message to the fault
-    write_gap_ns: int | None = None  # mean interval between writes before the fault
-    resigned_ns: int = 0  # time until a leader that receives no messages steps down
+    round_ns: int | None  # duration of a voting round (the median write latency), in ns
+    heard_ns: int = 0  # mean time from the leader's last message to the fault, in ns
+    write_gap_ns: int | None = None  # mean interval between writes before the fault, in ns
+    resigned_ns: int = 0  # time until a leader that receives no messages steps down, in ns
 
 
 @dataclass(slots=True)
@@ -154,9 +179,9 @@ class PartitionSide:
 class SplitBrain:
     """Two leaders that acknowledged writes in the same interval."""
 
-    old: str
+    old: str  # node that was the old leader
     old_term: int
-    new: str
+    new: str  # node that was the new leader
     new_term: int
     start_ns: int
     end_ns: int
@@ -173,7 +198,7 @@ class LeasePeriod:
     node: str
     term: int
     start_ns: int
-    end_ns: int | None = None  # time the node noticed the lease's end; None: held to the end
+    end_ns: int | None = None  # time the node saw the lease end, in ns since the run began
     why: str = ""  # reason why the lease ended
 
 
@@ -181,7 +206,7 @@ class LeasePeriod:
 class StandbyNote:
     node: str
     at_ns: int
-    words: str
+    words: str  # the primary's report on its standbys, as text
 
 
 @dataclass(slots=True)
@@ -189,7 +214,7 @@ class Leadership:
     elections: int = 0  # elections that started a term (pre-votes excluded)
     needless: int = 0  # elections although no fault had affected the previous leader
     pre_votes: int = 0  # pre-vote rounds, in which a node only asked whether it could win
-    split_votes: int = 0
+    split_votes: int = 0  # terms that had a candidate but no winner
     terms: int = 0  # increase in the term number during the workload
     changes: int = 0  # times that a node became leader
 
@@ -197,19 +222,19 @@ class Leadership:
 @dataclass(slots=True)
 class Failover:
     fault: int  # number of the fault
-    words: str
+    words: str  # description of the fault: "kill the leader (n3)"
     steps: list[FailoverStep] = field(default_factory=list)
-    write_outage_ns: int = 0  # longest write outage that overlapped the fault
-    read_outage_ns: int = 0
-    failed: int = 0
-    unknown: int = 0
-    redirected: int = 0
+    write_outage_ns: int = 0  # longest write outage that overlapped the fault, in ns
+    read_outage_ns: int = 0  # longest read outage that overlapped the fault, in ns
+    failed: int = 0  # operations that failed during the fault and the recovery
+    unknown: int = 0  # operations with unknown outcome during the fault and the recovery
+    redirected: int = 0  # operations redirected to another node during the fault and the recovery
     elections: int = 0
-    terms: int = 0
-    truncated_entries: int | None = None  # log entries the old leader dropped; None: no leader hit
+    terms: int = 0  # increase in the term number after the fault
+    truncated_entries: int | None = None  # log entries that the old leader truncated on rejoining
     truncated_acknowledged: int | None = None  # acknowledged writes truncated; must be 0 for Raft
-    old_leader_returned_ns: int | None = None  # time the old leader rejoined as a follower
-    old_leader_returned_after_ns: int | None = None  # from the fault to the old leader's rejoining
+    old_leader_returned_ns: int | None = None  # time the old leader rejoined, in ns of run time
+    old_leader_returned_after_ns: int | None = None  # ns from the fault to the old leader's return
     left_the_leader_alone: bool = False  # the fault affected no leader, so no failover was needed
     dropped_acknowledged: list[str] = field(default_factory=list)  # first 1,000 truncated write ids
     old_leader: str | None = None

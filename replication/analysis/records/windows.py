@@ -18,12 +18,12 @@ def window_name(period: str, clients: str = ALL_CLIENTS, fault: int = 0) -> str:
 class RequestMetrics:
     """The outcomes and latencies of the reads or the writes that were due in a window."""
 
-    due: int = 0
+    due: int = 0  # number of requests scheduled to start in the window
     ok: int = 0
     late: int = 0  # requests blocked by the fault and acknowledged after it ended; not part of ok
     fail: int = 0
     unknown: int = 0
-    ok_share: float | None = None  # success rate: ok divided by due
+    ok_share: float | None = None  # success rate: acknowledged requests divided by due ones, 0 to 1
     latency: Percentiles = field(default_factory=Percentiles)  # of the ok and late requests
 
 
@@ -38,5 +38,5 @@ class WindowMetrics:
     duration_ns: int
     reads: RequestMetrics
     writes: RequestMetrics
-    stale_reads: int | None = None  # stale reads in the window; None: the workload cannot show them
-    conflicts: int | None = None  # writes that became a sibling of an earlier one
+    stale_reads: int | None = None  # stale reads in the window; None: the workload can't show them
+    conflicts: int | None = None  # writes in the window that became a sibling of an earlier one

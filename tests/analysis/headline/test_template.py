@@ -1,4 +1,4 @@
-"""The answer of a scenario: a sentence that is filled from the run."""
+"""The headline: a scenario's answer template, filled in from the findings."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -19,29 +19,31 @@ from replication.simulation.execute import simulate
 from tests.support.findings_sample import leader_crash
 from tests.support.harness.shipped_runs import WITH_FAULTS
 
-OUTAGE = "Nobody could write [for {write-outage} with {system}]."
+OUTAGE = "Writes were unavailable [for {write-outage} with {system}]."
 
 
 def sides(change: Callable[[SideFindings], None] | None = None) -> dict[str, SideFindings]:
-    found = dict(leader_crash().sides)
+    result = dict(leader_crash().sides)
     if change is not None:
-        change(found["leader"])
-    return found
+        change(result["leader"])
+    return result
 
 
-def lose(side: SideFindings) -> None:
+def add_lost_writes(side: SideFindings) -> None:
     side.findings["durability"].counts = {"acknowledged": 551}
     side.conflicts.lost_count = 58
 
 
-def test_what_stands_in_brackets_is_said_of_each_side() -> None:
-    found = sides()
-    found["leader"].availability["writes"].longest_outage_ns = 358_400_000
-    found["leaderless"].availability["writes"].longest_outage_ns = 6_400_000
-    found["leaderless"].staleness.stale = 0
-    titles = [each.title for each in found.values()]
-    said = answer(OUTAGE, found)
-    assert said == f"Nobody could write for 358 ms with {titles[0]}, for 6.40 ms with {titles[1]}."
+def test_bracketed_text_is_repeated_for_each_side() -> None:
+    result = sides()
+    result["leader"].availability["writes"].longest_outage_ns = 358_400_000
+    result["leaderless"].availability["writes"].longest_outage_ns = 6_400_000
+    result["leaderless"].staleness.stale = 0
+    titles = [item.title for item in result.values()]
+    headline = answer(OUTAGE, result)
+    assert headline == (
+        f"Writes were unavailable for 358 ms with {titles[0]}, for 6.40 ms with {titles[1]}."
+    )
 
 
 def test_a_sentence_that_no_side_can_fill_is_left_out() -> None:
@@ -49,21 +51,21 @@ def test_a_sentence_that_no_side_can_fill_is_left_out() -> None:
     assert answer(template, sides()) == answer(OUTAGE, sides())
 
 
-def test_lost_writes_are_told_whatever_the_question_was() -> None:
-    assert "lost 58 of 551 acknowledged writes." in answer(OUTAGE, sides(lose))
+def test_lost_writes_are_reported_whatever_the_template_asks() -> None:
+    assert "lost 58 of 551 acknowledged writes." in answer(OUTAGE, sides(add_lost_writes))
     asked = "[{system} lost {lost-writes} of {acknowledged-writes:acknowledged write}]."
-    assert answer(asked, sides(lose)).count("lost 58 of 551 acknowledged writes") == 1
+    assert answer(asked, sides(add_lost_writes)).count("lost 58 of 551 acknowledged writes") == 1
 
 
-def test_stale_reads_are_told_whatever_the_question_was() -> None:
-    found = sides()
-    found["leaderless"].staleness.stale = 7
-    assert answer(OUTAGE, found).endswith("Dynamo-style returned 7 stale reads.")
-    said = answer("[{system} returned {stale-reads:stale read}].", found)
-    assert said == "Raft returned no stale reads, Dynamo-style 7."
+def test_stale_reads_are_reported_whatever_the_template_asks() -> None:
+    result = sides()
+    result["leaderless"].staleness.stale = 7
+    assert answer(OUTAGE, result).endswith("Dynamo-style returned 7 stale reads.")
+    headline = answer("[{system} returned {stale-reads:stale read}].", result)
+    assert headline == "Raft returned no stale reads, Dynamo-style 7."
 
 
-def test_work_that_was_refused_without_an_outage_is_told() -> None:
+def test_requests_refused_without_an_outage_are_reported() -> None:
     def refuse(side: SideFindings) -> None:
         writes = RequestMetrics(due=100, ok=72, fail=28, ok_share=0.72)
         side.windows = [
@@ -74,81 +76,83 @@ def test_work_that_was_refused_without_an_outage_is_told() -> None:
     assert "During the fault, Raft acknowledged 72.0 % of writes." in answer(OUTAGE, sides(refuse))
 
 
-def test_a_second_side_is_said_in_short_where_that_is_clear() -> None:
-    found = sides(lose)
+def test_the_second_side_is_abbreviated_if_unambiguous() -> None:
+    result = sides(add_lost_writes)
     of = "{lost-writes} of {acknowledged-writes:acknowledged write}"
-    found["leaderless"].findings["durability"].counts = {"acknowledged": 498}
-    found["leaderless"].conflicts.lost_count = 0
-    found["leaderless"].staleness.stale = 0
-    said = answer(f"[{{system}} lost {of}].", found)
-    assert said == "Raft lost 58 of 551 acknowledged writes, Dynamo-style 0 of 498."
-    said = answer(f"[{{system}} lost {of} and refused {{failed-writes}}].", found)
-    assert "; Dynamo-style lost 0 of 498 acknowledged writes and refused" in said
+    result["leaderless"].findings["durability"].counts = {"acknowledged": 498}
+    result["leaderless"].conflicts.lost_count = 0
+    result["leaderless"].staleness.stale = 0
+    headline = answer(f"[{{system}} lost {of}].", result)
+    assert headline == "Raft lost 58 of 551 acknowledged writes, Dynamo-style 0 of 498."
+    headline = answer(f"[{{system}} lost {of} and refused {{failed-writes}}].", result)
+    assert "; Dynamo-style lost 0 of 498 acknowledged writes and refused" in headline
 
 
-def test_latencies_on_a_simulated_disk_are_set_beside_no_others() -> None:
-    found = sides()
+def test_latencies_on_simulated_and_real_disks_are_not_compared() -> None:
+    result = sides()
     asked = f"{OUTAGE} A write took [{{write-p50}} with {{system}}]."
-    assert "A write took" in answer(asked, found)
-    found["leader"].simulated_disks = True
-    assert answer(asked, found) == answer(OUTAGE, found)
-    found["leaderless"].simulated_disks = True
-    assert "A write took" in answer(asked, found), "both have such a disk"
+    assert "A write took" in answer(asked, result)
+    result["leader"].simulated_disks = True
+    assert answer(asked, result) == answer(OUTAGE, result)
+    result["leaderless"].simulated_disks = True
+    assert "A write took" in answer(asked, result), "both have such a disk"
 
 
-def test_a_side_that_broke_comes_first_and_is_measured_by_nothing() -> None:
+def test_a_side_that_failed_to_run_comes_first_and_has_no_metrics() -> None:
     def fail(side: SideFindings) -> None:
         side.problems = ["n1 failed"]
 
-    said = answer(OUTAGE, sides(fail))
-    assert said.startswith("Raft broke: n1 failed. Nobody could write for ")
-    assert "with Raft" not in said
+    headline = answer(OUTAGE, sides(fail))
+    assert headline.startswith("Raft failed to run: n1 failed. Writes were unavailable for ")
+    assert "with Raft" not in headline
 
 
-def test_a_side_that_acknowledged_nothing_is_told() -> None:
+def test_a_side_that_acknowledged_nothing_is_reported() -> None:
     def silence(side: SideFindings) -> None:
         side.operations = {"ok": 0, "fail": 9, "unknown": 0}
 
-    assert "acknowledged nothing." in answer(OUTAGE, sides(silence))
+    assert "acknowledged no operations." in answer(OUTAGE, sides(silence))
 
 
 @pytest.mark.parametrize(
     ("template", "problem"),
     [
-        ("It took {write-outage}.", "stands outside of brackets"),
+        ("It took {write-outage}.", "is outside brackets"),
         ("[It took {write-outag}].", "did you mean 'write-outage'?"),
         ("[It took {write-outage}.", "brackets do not match"),
     ],
 )
-def test_a_wrong_answer_is_told_before_the_run(template: str, problem: str) -> None:
-    assert any(problem in each for each in answer_problems(template))
+def test_an_invalid_template_is_rejected_before_the_run(template: str, problem: str) -> None:
+    assert any(problem in message for message in answer_problems(template))
 
 
-def test_numbers_are_said_as_the_table_has_them() -> None:
-    def spoken(nanoseconds: int) -> str:
+def test_the_headline_formats_numbers_like_the_table() -> None:
+    def headline_value(nanoseconds: int) -> str:
         side = replace(sides()["leader"])
         side.availability["writes"].longest_outage_ns = nanoseconds
         return answer("[{write-outage}].", {"leader": side}).partition(". ")[0].rstrip(".")
 
-    found = [spoken(each) for each in (6_440_000, 358_400_000, 2_830_000_000, 41_200_000_000)]
-    assert found == ["6.44 ms", "358 ms", "2.83 s", "41.2 s"]
+    result = [
+        headline_value(item) for item in (6_440_000, 358_400_000, 2_830_000_000, 41_200_000_000)
+    ]
+    assert result == ["6.44 ms", "358 ms", "2.83 s", "41.2 s"]
     values = (6_440_000, 358_400_000, 2_830_000_000, 41_200_000_000)
-    assert found == [written("write-outage", each) for each in values]
+    assert result == [written("write-outage", item) for item in values]
 
 
-def test_the_path_of_a_duration_says_in_what_it_counts() -> None:
-    for each in MEASURES:
-        assert (unit_ns(each.path) > 0) == (each.unit is Unit.DURATION), each.name
+def test_the_path_of_every_duration_names_its_unit() -> None:
+    for metric in MEASURES:
+        assert (unit_ns(metric.path) > 0) == (metric.unit is Unit.DURATION), metric.name
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "name", [each.name for each in list_scenarios() if each.name not in WITH_FAULTS]
+    "name", [entry.name for entry in list_scenarios() if entry.name not in WITH_FAULTS]
 )
 def test_every_scenario_is_answered_from_its_run(name: str) -> None:
-    """With a lighter load than its own: the sentence is to be filled, not to be striking.
+    """Use a lighter workload: the template only has to be filled in.
 
-    Where it asks about a real database, a cluster of ours takes its place: no simulation has one.
+    Real databases cannot be simulated, so built-in backends replace them.
     Scenarios with faults are in ``test_control_runs``.
     """
     scenario = load_scenario(name)
@@ -164,11 +168,11 @@ def test_every_scenario_is_answered_from_its_run(name: str) -> None:
         if load_backend(chosen.path).engine is not None
     ]
     plan = make_plan(load_scenario(first, lighter), 1)
-    found = {
+    result = {
         family.value: analyse(simulate(plan, family).history)
         for family in plan.sides(tuple(Family))
     }
-    said = answer(plan.answer, found)
-    assert said
-    assert not set("[]{}") & set(said)
-    assert any(side.title in said for side in found.values()) or len(found) == 1
+    headline = answer(plan.answer, result)
+    assert headline
+    assert not set("[]{}") & set(headline)
+    assert any(side.title in headline for side in result.values()) or len(result) == 1

@@ -47,7 +47,7 @@ def test_noise_is_not_an_effect(name, value, control, expected):
 
 
 @pytest.mark.long
-def test_the_control_run_stands_next_to_the_result(simulate, tmp_path):
+def test_the_control_run_is_shown_next_to_the_result(simulate, tmp_path):
     result = simulate("leader-crash", "--control", "--format", "md")
     assert result.exit_code == 0, result.output
     assert "The fault had no effect on this result for Dynamo." in result.stdout
@@ -90,7 +90,7 @@ def test_a_loss_with_one_seed_is_not_hidden_by_the_median():
 
 
 @pytest.mark.long
-def test_a_scenario_with_a_swarm_table_has_medians_on_request(simulate):
+def test_a_fuzzing_scenario_reports_medians_on_request(simulate):
     result = simulate("transfers", "--seeds", "1-2", "--medians", "--format", "json")
     assert [run["seed"] for run in json.loads(result.stdout)] == [1, 2]
     assert "--medians needs --seeds" in simulate("transfers", "--medians").stderr

@@ -1,4 +1,4 @@
-"""What clients saw from each region, and where the leader was."""
+"""Client latency by region, the leader's region and cross-region traffic."""
 
 import pytest
 
@@ -24,8 +24,10 @@ def sides() -> dict[str, SideFindings]:
 
 def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFindings]) -> None:
     side = sides["leader"]
-    assert [(each.name, each.clients) for each in side.regions] == [(name, 2) for name in REGIONS]
-    latencies = {each.writes.p50_ms or 0: each.name for each in side.regions}
+    assert [(region.name, region.clients) for region in side.regions] == [
+        (name, 2) for name in REGIONS
+    ]
+    latencies = {region.writes.p50_ms or 0: region.name for region in side.regions}
     assert [latencies[min(latencies)]] == side.leader_regions
     assert measure(side, "write-p50-by-region") == max(latencies)
     assert measure(side, f"regions.{spelled(REGIONS[1])}.writes.p50_ms") in latencies
@@ -33,17 +35,17 @@ def test_a_write_is_fastest_in_the_region_of_the_leader(sides: dict[str, SideFin
 
 def test_tables_have_a_row_for_each_region(sides: dict[str, SideFindings]) -> None:
     columns = {name: [side] for name, side in sides.items()}
-    labels = [each.label for each in short(columns, ["write-p50-by-region"])]
-    assert [f"Write latency, median, from {each}" in labels for each in REGIONS] == [True] * 3
+    labels = [row.label for row in short(columns, ["write-p50-by-region"])]
+    assert [f"Write latency, median, from {region}" in labels for region in REGIONS] == [True] * 3
 
 
-def test_only_a_side_with_a_leader_says_where_it_was(sides: dict[str, SideFindings]) -> None:
-    said = answer("[{system}'s leader was in {leader-region}].", sides)
-    assert said == f"Raft's leader was in {sides['leader'].leader_regions[0]}."
+def test_only_a_side_with_a_leader_reports_its_region(sides: dict[str, SideFindings]) -> None:
+    headline = answer("[{system}'s leader was in {leader-region}].", sides)
+    assert headline == f"Raft's leader was in {sides['leader'].leader_regions[0]}."
 
 
-def test_what_crosses_a_border_is_counted(sides: dict[str, SideFindings]) -> None:
-    """Each node is in a region of its own, so all that nodes send crosses, and some answers do."""
+def test_cross_region_bytes_are_counted(sides: dict[str, SideFindings]) -> None:
+    """Each node has its own region, so all node traffic and some responses cross regions."""
     for side in sides.values():
         between_nodes = side.bytes_per_operation or 0
         assert 0 < between_nodes < (side.region_bytes_per_operation or 0) < 2 * between_nodes

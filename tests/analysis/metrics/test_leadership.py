@@ -1,4 +1,4 @@
-"""Elections over a whole load, and snapshots that brought followers up to date."""
+"""Election counts over the whole workload, and snapshots sent to lagging followers."""
 
 from dataclasses import replace
 
@@ -12,27 +12,29 @@ from tests.support.findings_sample import leader_crash
 from tests.support.histories import LOAD_START_NS, MS, Script, at
 
 
-def led(**fields: object) -> Script:
-    """n1 leads term 3 from before the load on."""
+def script_with_leader(**fields: object) -> Script:
+    """Return a history in which n1 leads term 3 since before the workload."""
     script = Script(load_ms=5_000, **fields)
     script.role(-500, "n1", "leader", 3, "n1")
     return script
 
 
-def stands(script: Script, at_ms: int, node: str, term: int, *, pre_vote: bool = False) -> None:
+def add_election(
+    script: Script, at_ms: int, node: str, term: int, *, pre_vote: bool = False
+) -> None:
     script.event(at_ms, node, "election_started", term=term, pre_vote=pre_vote, silence_ns=MS)
 
 
 def leadership(script: Script) -> Leadership:
-    found = analyse(script.history).leadership
-    assert found is not None
-    return found
+    result = analyse(script.history).leadership
+    assert result is not None
+    return result
 
 
-def test_an_election_against_a_leader_that_nothing_befell_is_needless() -> None:
-    script = led()
-    stands(script, 900, "n2", 4, pre_vote=True)
-    stands(script, 1_000, "n2", 4)
+def test_an_election_against_a_healthy_leader_is_unnecessary() -> None:
+    script = script_with_leader()
+    add_election(script, 900, "n2", 4, pre_vote=True)
+    add_election(script, 1_000, "n2", 4)
     script.role(1_010, "n1", "follower", 4, "")
     script.role(1_020, "n2", "leader", 4, "n2")
     assert leadership(script) == Leadership(
@@ -40,20 +42,24 @@ def test_an_election_against_a_leader_that_nothing_befell_is_needless() -> None:
     )
 
 
-def test_the_fault_that_takes_the_majority_takes_the_leader_away() -> None:
-    """Three of five die one after the other: the third leaves the living leader without votes."""
-    script = led()
+def test_losing_the_majority_counts_as_a_leader_failure() -> None:
+    """Three of five nodes crash in turn; the third crash costs the leader its majority."""
+    script = script_with_leader()
     for number, node in enumerate(("n3", "n4", "n5")):
         script.fault("kill", [node], 1_000 + 100 * number, 3_000)
     script.role(1_500, "n1", "follower", 3, "")
-    stands(script, 1_600, "n2", 4, pre_vote=True)
-    stands(script, 3_050, "n1", 4)
+    add_election(script, 1_600, "n2", 4, pre_vote=True)
+    add_election(script, 3_050, "n1", 4)
     script.role(3_060, "n1", "leader", 4, "n1")
-    found = analyse(script.history)
-    assert found.leadership is not None
-    assert (found.leadership.elections, found.leadership.needless) == (1, 0)
-    assert [each.left_the_leader_alone for each in found.failovers] == [True, True, False]
-    third = found.failovers[-1]
+    result = analyse(script.history)
+    assert result.leadership is not None
+    assert (result.leadership.elections, result.leadership.needless) == (1, 0)
+    assert [failover_report.left_the_leader_alone for failover_report in result.failovers] == [
+        True,
+        True,
+        False,
+    ]
+    third = result.failovers[-1]
     assert third.took_the_majority
     assert {step.name: step.after_fault_ns for step in third.steps if step.after_fault_ns} == {
         "detected": 400 * MS,
@@ -62,23 +68,26 @@ def test_the_fault_that_takes_the_majority_takes_the_leader_away() -> None:
     assert third.prediction is None
 
 
-def test_a_fault_that_leaves_a_majority_leaves_the_leader_alone() -> None:
-    script = led()
+def test_a_fault_that_leaves_a_majority_does_not_affect_the_leader() -> None:
+    script = script_with_leader()
     script.fault("kill", ["n3"], 1_000, 1_500)
     script.fault("kill", ["n4"], 1_100, 3_000)
     script.fault("kill", ["n5"], 1_600, 3_000)  # n3 is back
-    stands(script, 1_700, "n2", 4)
+    add_election(script, 1_700, "n2", 4)
     assert leadership(script).needless == 1
-    assert all(each.left_the_leader_alone for each in analyse(script.history).failovers)
+    assert all(
+        failover_report.left_the_leader_alone
+        for failover_report in analyse(script.history).failovers
+    )
 
 
-def test_terms_that_nobody_won_are_burnt_and_split() -> None:
-    script = led()
+def test_terms_without_a_winner_count_as_split_votes() -> None:
+    script = script_with_leader()
     for turn in range(3):
-        stands(script, 1_000 + 300 * turn, "n5", 4 + turn)
+        add_election(script, 1_000 + 300 * turn, "n5", 4 + turn)
     script.role(2_000, "n2", "leader", 7, "n2")
-    found = leadership(script)
-    assert (found.elections, found.split_votes, found.terms, found.changes) == (3, 3, 4, 1)
+    result = leadership(script)
+    assert (result.elections, result.split_votes, result.terms, result.changes) == (3, 3, 4, 1)
 
 
 @pytest.mark.parametrize(
@@ -93,31 +102,31 @@ def test_terms_that_nobody_won_are_burnt_and_split() -> None:
         ("partition", ["n5"], [["n1", "n2", "n3", "n4"], ["n5"]], 1),
     ],
 )
-def test_an_election_has_a_reason_if_a_fault_had_taken_the_leader_away(
+def test_an_election_is_necessary_if_a_fault_affected_the_leader(
     kind: str, nodes: list[str], sides: list[list[str]], needless: int
 ) -> None:
-    script = led()
+    script = script_with_leader()
     script.fault(kind, nodes, 1_000, 3_000, sides=sides)
-    stands(script, 1_500, "n5", 4)
+    add_election(script, 1_500, "n5", 4)
     assert leadership(script).needless == needless
 
 
 def test_elections_before_the_load_and_after_it_do_not_count() -> None:
-    script = led()
-    stands(script, -600, "n1", 3)
-    stands(script, 5_100, "n2", 4)
+    script = script_with_leader()
+    add_election(script, -600, "n1", 3)
+    add_election(script, 5_100, "n2", 4)
     assert leadership(script) == Leadership()
 
 
-def test_where_nobody_leads_there_is_no_leadership() -> None:
+def test_a_leaderless_side_has_no_election_metrics() -> None:
     side = analyse(Script(register=False).history)
     assert side.leadership is None
     assert measure(side, "elections") is None
 
 
-def lagging() -> Script:
+def script_with_snapshot() -> Script:
     """Before the fault a write takes 4 ms; while n5 gets a snapshot, from 3.0 to 3.5 s, 20 ms."""
-    script = led()
+    script = script_with_leader()
     for start in range(0, 4_900, 50):
         script.write("c1", "k", start, start + (20 if 2_980 < start < 3_500 else 4), term=3)
     script.fault("kill", ["n5"], 1_000, 2_900)
@@ -129,34 +138,34 @@ def lagging() -> Script:
     return script
 
 
-def test_a_snapshot_is_told_with_its_size_its_time_and_what_clients_saw_meanwhile() -> None:
-    (install,) = analyse(lagging().history).snapshots
+def test_a_snapshot_reports_size_duration_and_client_latency() -> None:
+    (install,) = analyse(script_with_snapshot().history).snapshots
     assert (install.node, install.sender, install.index) == ("n5", "n1", 40)
     assert (install.start_ns, install.end_ns) == (at(3_000), at(3_500))
     assert (install.bytes, install.bytes_sent) == (2**20, 2**21)
     assert (install.during.count, install.during.p99_ms, install.before.p99_ms) == (10, 20, 4)
 
 
-def test_the_report_tells_a_snapshot_in_words() -> None:
-    side = analyse(lagging().history)
+def test_the_report_has_a_row_for_a_snapshot() -> None:
+    side = analyse(script_with_snapshot().history)
     names = ("snapshots", "snapshot-bytes", "snapshot-time", "snapshot-p99")
     assert [measure(side, name) for name in names] == [1, 2**20, 500 * MS, 20.0]
     (chapter,) = failovers(replace(leader_crash(), sides={"leader": side}))
-    (row,) = next(each.rows for each in chapter.tables if "snapshot" in each.title)
+    (row,) = next(table.rows for table in chapter.tables if "Snapshots" in table.title)
     assert row[:7] == ["n5", "n1", "40", "3.000 s", "500 ms", "1.00 MiB", "2.00 MiB"]
     assert row[-3:] == ["10", "20.0 ms", "4.00 ms"]
 
 
-def test_snapshots_of_before_the_load_are_left_out() -> None:
-    script = led()
+def test_snapshots_before_the_workload_are_ignored() -> None:
+    script = script_with_leader()
     script.event(-100, "n5", "snapshot_installed", sender="n1", index=9, bytes=1, duration_ns=MS)
     side = analyse(script.history)
     assert side.snapshots == []
     assert measure(side, "snapshots") == 0
 
 
-def test_a_sender_that_did_not_tell_leaves_what_it_sent_open() -> None:
-    script = led()
+def test_bytes_sent_are_unknown_if_the_sender_did_not_report_them() -> None:
+    script = script_with_leader()
     script.event(100, "n5", "snapshot_installed", sender="n1", index=9, bytes=1, duration_ns=MS)
     assert analyse(script.history).snapshots == [
         SnapshotInstall(at(99), at(100), MS, Percentiles(), Percentiles(), "n5", "n1", 9, 1)

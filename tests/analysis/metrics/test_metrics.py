@@ -1,4 +1,4 @@
-"""The arithmetic of every measure, on histories short enough to count by hand."""
+"""The arithmetic of every metric, on histories short enough to count by hand."""
 
 from itertools import pairwise
 from random import Random
@@ -17,7 +17,7 @@ from tests.support.histories import DELETE, FAIL, MS, OK, UNKNOWN, Script, at, v
 WARMUP = Phase.WARMUP
 
 
-def loaded(script: Script, *spans: tuple[float, float], every: float = 10) -> None:
+def add_steady_writes(script: Script, *spans: tuple[float, float], every: float = 10) -> None:
     """Let one client write every ``every`` ms, each acknowledged after 1 ms, in these spans."""
     for start, end in spans:
         for step in range(round((end - start) / every)):
@@ -28,7 +28,7 @@ def loaded(script: Script, *spans: tuple[float, float], every: float = 10) -> No
 # Availability.
 
 
-def test_outcomes_are_counted_while_measuring() -> None:
+def test_outcomes_are_counted_after_the_warm_up() -> None:
     script = Script(load_ms=1_000, measure_start_ns=at(200))
     script.write("c1", "k", 100, 101, phase=WARMUP)
     script.write("c1", "k", 210, 211)
@@ -37,21 +37,21 @@ def test_outcomes_are_counted_while_measuring() -> None:
     script.write("c1", "k", 950, None, outcome=UNKNOWN)
     script.read("c2", "k", 210, 211)
     script.final("k")
-    found = analyse(script.history)
-    writes = found.availability["writes"]
+    result = analyse(script.history)
+    writes = result.availability["writes"]
     assert (writes.ok, writes.fail, writes.unknown, writes.ok_share) == (1, 1, 2, 0.25)
     assert writes.buckets == [
         (1, 0, 0), (0, 1, 0), (0, 0, 0), (0, 0, 0), (0, 0, 0), (0, 0, 0), (0, 0, 0), (0, 0, 1),
         (0, 0, 1),
     ]  # fmt: skip
-    assert found.availability["reads"].ok_share == 1
-    assert found.operations == {"ok": 2, "fail": 1, "unknown": 2}
-    assert found.throughput_per_s == pytest.approx(2 / 0.8)
+    assert result.availability["reads"].ok_share == 1
+    assert result.operations == {"ok": 2, "fail": 1, "unknown": 2}
+    assert result.throughput_per_s == pytest.approx(2 / 0.8)
 
 
 def test_the_longest_outage_is_found_among_all_operations_of_a_kind() -> None:
     script = Script(load_ms=1_000)
-    loaded(script, (0, 300), (500, 1_000))
+    add_steady_writes(script, (0, 300), (500, 1_000))
     for start in range(310, 500, 10):
         script.write("c2", "k", start, None, outcome=UNKNOWN)
     writes = analyse(script.history).availability["writes"]
@@ -63,27 +63,27 @@ def test_the_longest_outage_is_found_among_all_operations_of_a_kind() -> None:
     assert writes.longest_outage_ns == 899 * MS
 
 
-def test_both_sides_of_a_partition_are_measured_apart_while_it_lasts() -> None:
+def test_each_side_of_a_partition_is_measured_separately() -> None:
     script = Script(load_ms=1_000)
     script.fault(
         "partition", ["n1"], 300, 600,
         sides=[["n1", "n2", "c1", "c2"], ["n3", "n4", "n5", "c3", "c4", "c5"]],
     )  # fmt: skip
     for start in range(0, 1_000, 50):
-        cut_off = 300 <= start < 600
-        script.write("c1", "k", start, start + 20, outcome=FAIL if cut_off else OK)
+        is_isolated = 300 <= start < 600
+        script.write("c1", "k", start, start + 20, outcome=FAIL if is_isolated else OK)
         script.write("c4", "k", start, start + 2)
-    found = analyse(script.history).availability
-    minority = found["writes of the minority during fault 1"]
-    majority = found["writes of the majority during fault 1"]
+    result = analyse(script.history).availability
+    minority = result["writes of the minority during fault 1"]
+    majority = result["writes of the majority during fault 1"]
     assert (minority.ok, minority.fail, minority.longest_outage_ns) == (0, 6, 270 * MS)
     assert (majority.ok, majority.fail, majority.ok_share) == (6, 0, 1)
     assert majority.longest_outage_ns == 0
-    assert found["reads of the minority during fault 1"].ok_share is None
+    assert result["reads of the minority during fault 1"].ok_share is None
     script.history.faults[0].sides = [["n1", "n2"], ["n3", "n4", "n5"]]  # clients by their home
-    assert analyse(script.history).availability == found
-    script.history.nodes += ["n6", "n7", "n8"]  # came later, and are no part of the majority then
-    assert analyse(script.history).availability == found
+    assert analyse(script.history).availability == result
+    script.history.nodes += ["n6", "n7", "n8"]  # joined later, so not part of that majority
+    assert analyse(script.history).availability == result
 
 
 # Latency.
@@ -91,7 +91,7 @@ def test_both_sides_of_a_partition_are_measured_apart_while_it_lasts() -> None:
 
 def test_percentiles_are_nearest_ranks() -> None:
     hundred = list(range(1, 101))
-    assert [nearest_rank(hundred, each) for each in (0.5, 0.07, 0.99, 0.999, 1)] == [
+    assert [nearest_rank(hundred, item) for item in (0.5, 0.07, 0.99, 0.999, 1)] == [
         50, 7, 99, 100, 100,
     ]  # fmt: skip
     assert nearest_rank([7], 0.5) == 7
@@ -110,22 +110,22 @@ def test_latency_counts_from_the_intended_start() -> None:
     assert analyse(script.history).reads.p50_ms is None
 
 
-def test_points_are_thinned_but_failures_and_the_slowest_stay() -> None:
+def test_downsampling_keeps_failures_and_the_slowest_operations() -> None:
     script = Script(load_ms=60_000)
     for number in range(9_000):
         slow, failed = number == 4_321, number in (17, 8_000)
         script.write(
             "c1", "k", number, number + (700 if slow else 1), outcome=FAIL if failed else OK
         )
-    found = analyse(script.history)
-    points = found.latency_points
+    result = analyse(script.history)
+    points = result.latency_points
     assert len(points) == POINTS_MAX
     assert {17, 4_321, 8_000} <= {point.operation for point in points}
     assert [point.at_ns for point in points] == sorted(point.at_ns for point in points)
     fine = [point.operation for point in points if point.operation > 600]
     assert max(b - a for a, b in pairwise(fine)) <= 4
-    assert found.thinned is not None
-    assert found.thinned.startswith("4,000 of 9,000 operations shown: 2 of 2 not acknowledged")
+    assert result.thinned is not None
+    assert result.thinned.startswith("4,000 of 9,000 operations shown: 2 of 2 not acknowledged")
     small = analyse(valid_register(Random(1)))
     assert small.thinned is None
 
@@ -133,29 +133,29 @@ def test_points_are_thinned_but_failures_and_the_slowest_stay() -> None:
 # Staleness.
 
 
-def test_a_read_is_stale_by_how_long_the_newer_write_was_acknowledged() -> None:
+def test_the_age_of_a_stale_read_counts_from_the_missed_acknowledgement() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 10)
     script.write("c2", "k", 20, 30)
     script.write("c2", "k", 40, 50)
-    script.read("c3", "k", 30, 31, "c1:1")  # touches: not stale
+    script.read("c3", "k", 30, 31, "c1:1")  # starts at the acknowledgement: not stale
     script.read("c3", "k", 35, 36, "c1:1")  # 5 ms after c2:1 was acknowledged
     script.read("c3", "k", 60, 61, "c1:1")  # 30 ms
     script.read("c3", "k", 60, 61, "c2:1")  # 10 ms behind c2:2
-    script.read("c3", "k", 60, 61, "c1:1", "c2:2")  # as fresh as its freshest
+    script.read("c3", "k", 60, 61, "c1:1", "c2:2")  # the newest sibling counts
     script.read("c3", "k", 65, 66)  # nothing, 55 ms after c1:1
-    found = analyse(script.history).staleness
-    assert (found.judged, found.stale) == (6, 4)
-    assert (found.p50_age_ms, found.max_age_ms, found.worst[0].operation) == (10, 55, 8)
-    assert found.share == pytest.approx(4 / 6)
+    result = analyse(script.history).staleness
+    assert (result.judged, result.stale) == (6, 4)
+    assert (result.p50_age_ms, result.max_age_ms, result.worst[0].operation) == (10, 55, 8)
+    assert result.share == pytest.approx(4 / 6)
 
 
-def test_a_key_whose_delete_was_purged_shows_that_delete() -> None:
+def test_an_empty_read_after_a_purged_delete_is_fresh() -> None:
     script = Script(register=False)
     script.write("c1", "k", 0, 10)
     delete = script.write("c2", "k", 20, 30, DELETE, based_on=["c1:1"])
     script.event(45, "n1", "tombstone_purged", key="k", write_ids=[delete])
-    script.read("c3", "k", 40, 41)  # nobody had purged it yet: this replica has never had it
+    script.read("c3", "k", 40, 41)  # not purged yet, so this replica never had the write
     script.read("c3", "k", 50, 51)
     script.read("c3", "k", 52, 53, "c1:1")  # deleted, and back
     script.write("c2", "k", 60, 70)
@@ -173,42 +173,42 @@ def test_concurrent_writes_make_no_read_stale() -> None:
 # Costs.
 
 
-def test_totals_are_shared_by_the_operations_that_were_sent() -> None:
+def test_totals_are_divided_by_the_operations_sent() -> None:
     script = Script(links=LinkTotals(messages=60, bytes=600), node_cpu_seconds={"n1": 0.5})
-    loaded(script, (0, 100))
+    add_steady_writes(script, (0, 100))
     script.history.operations[0].outcome = FAIL
     script.write("c9", "k", 0, 1, outcome=FAIL, attempts=0)
-    found = analyse(script.history)
-    assert (found.messages_per_operation, found.bytes_per_operation) == (6, 60)
-    assert found.cpu_us_per_operation == 50_000
+    result = analyse(script.history)
+    assert (result.messages_per_operation, result.bytes_per_operation) == (6, 60)
+    assert result.cpu_us_per_operation == 50_000
     assert analyse(Script().history).messages_per_operation is None
 
 
 # Roles.
 
 
-def strip(found: SideFindings, node: str) -> list[tuple[float, float, str, int]]:
+def role_timeline(found: SideFindings, node: str) -> list[tuple[float, float, str, int]]:
     origin = found.load_start_ns
     return [
-        ((each.start_ns - origin) / MS, (each.end_ns - origin) / MS, each.role, each.term)
-        for each in found.roles
-        if each.node == node
+        ((period.start_ns - origin) / MS, (period.end_ns - origin) / MS, period.role, period.term)
+        for period in found.roles
+        if period.node == node
     ]
 
 
-def test_a_spare_is_down_until_it_is_started_and_who_is_replaced_from_then_on() -> None:
+def test_a_spare_is_down_until_it_starts_and_a_replaced_node_stays_down() -> None:
     script = Script(load_ms=5_000, nodes=["n1", "n2", "n3", "n4"])
     script.role(-500, "n1", "leader", 1, "n1")
     script.role(-490, "n2", "follower", 1, "n1")
     script.fault("replace", ["n2"], 1_000, 1_500, takes_down=True, momentary=True)
     script.role(1_400, "n4", "learner", 1)
-    found = analyse(script.history)
-    assert strip(found, "n2") == [(0, 1_000, "follower", 1), (1_000, 7_000, "down", 1)]
-    assert strip(found, "n3") == [(0, 7_000, "follower", 0)]
-    assert strip(found, "n4") == [(0, 1_400, "down", 0), (1_400, 7_000, "follower", 1)]
+    result = analyse(script.history)
+    assert role_timeline(result, "n2") == [(0, 1_000, "follower", 1), (1_000, 7_000, "down", 1)]
+    assert role_timeline(result, "n3") == [(0, 7_000, "follower", 0)]
+    assert role_timeline(result, "n4") == [(0, 1_400, "down", 0), (1_400, 7_000, "follower", 1)]
 
 
-def test_the_strip_shows_roles_deaths_and_pauses() -> None:
+def test_the_role_timeline_shows_roles_crashes_and_pauses() -> None:
     script = Script(load_ms=5_000)
     script.role(-500, "n1", "leader", 1, "n1")
     script.fault("kill", ["n1"], 1_000, 2_000)
@@ -218,14 +218,14 @@ def test_the_strip_shows_roles_deaths_and_pauses() -> None:
     script.role(1_310, "n3", "candidate", 2)
     script.role(1_320, "n3", "leader", 2, "n3")
     script.fault("pause", ["n3"], 3_000, 3_500)
-    found = analyse(script.history)
-    assert strip(found, "n1") == [
+    result = analyse(script.history)
+    assert role_timeline(result, "n1") == [
         (0, 1_000, "leader", 1),
         (1_000, 2_050, "down", 1),
         (2_050, 2_100, "follower", 1),
         (2_100, 7_000, "follower", 2),
     ]
-    assert strip(found, "n3") == [
+    assert role_timeline(result, "n3") == [
         (0, 1_300, "follower", 0),
         (1_300, 1_310, "candidate", 1),
         (1_310, 1_320, "candidate", 2),
@@ -233,13 +233,15 @@ def test_the_strip_shows_roles_deaths_and_pauses() -> None:
         (3_000, 3_500, "paused", 2),
         (3_500, 7_000, "leader", 2),
     ]
-    assert strip(analyse(Script(register=False).history), "n2") == [(0, 12_000, "replica", 0)]
+    assert role_timeline(analyse(Script(register=False).history), "n2") == [
+        (0, 12_000, "replica", 0)
+    ]
 
 
 # Failover.
 
 
-def crash() -> Script:
+def crash_script() -> Script:
     """The leader n1 is killed at 4 s; n4 leads from 4.5 s; n1 is back at 7 s."""
     script = Script(load_ms=10_000)
     script.role(-500, "n1", "leader", 2, "n1")
@@ -254,75 +256,76 @@ def crash() -> Script:
         7_060, "n1", "log_truncated", from_index=50, entries=3,
         write_ids=["c9:1", "c9:2", "c9:3"],
     )  # fmt: skip
-    loaded(script, (0, 4_000), (5_000, 10_000))
+    add_steady_writes(script, (0, 4_000), (5_000, 10_000))
     for operation in script.history.operations:
         operation.term = 2 if operation.invoke_ns < at(4_000) else 3
         operation.node = "n1" if operation.term == 2 else "n4"
     return script
 
 
-def steps(failover: Failover) -> dict[str, float | None]:
+def step_times_ms(failover: Failover) -> dict[str, float | None]:
     return {
-        each.name: None if each.after_fault_ns is None else each.after_fault_ns / MS
-        for each in failover.steps
+        step.name: None if step.after_fault_ns is None else step.after_fault_ns / MS
+        for step in failover.steps
     }
 
 
-def test_the_ledger_of_a_crash_adds_up() -> None:
-    script = crash()
+def test_the_failover_report_of_a_crash_has_every_step_and_count() -> None:
+    script = crash_script()
     script.write("c2", "k", 3_990, 4_700, outcome=UNKNOWN)
     script.write("c3", "k", 4_100, 4_200, outcome=FAIL)
     script.read("c4", "k", 4_300, 5_100, redirects=2)
-    script.write("c5", "k", 3_998, 4_003, term=2)  # its answer was travelling when n1 died
-    (ledger,) = analyse(script.history).failovers
-    assert steps(ledger) == {
+    script.write("c5", "k", 3_998, 4_003, term=2)  # response in flight at the crash
+    (report,) = analyse(script.history).failovers
+    assert step_times_ms(report) == {
         "detected": 400,
         "elected": 500,
         "clients redirected": 1_000,
         "first acknowledged write": 1_001,
         "back to 95 %": 1_001,
     }
-    assert [each.detail for each in ledger.steps] == [
-        "n4 stood for election after 400 ms of silence",
+    assert [step.detail for step in report.steps] == [
+        "n4 started an election after 400 ms of silence",
         "n4 in term 3",
         "c1 switched to n4",
         "c1:401 by n4 in term 3",
-        "50 of 50 operations in the next half second, 201 of 202 operations before the fault",
+        "served 50 of 50 operations in the next 0.5 s, "
+        "versus 201 of 202 operations before the fault",
     ]
-    assert ledger.write_outage_ns == 901 * MS  # 4.1 s to 5.001 s
-    assert (ledger.failed, ledger.unknown, ledger.redirected) == (1, 1, 1)
-    assert (ledger.elections, ledger.terms) == (2, 1)
-    assert ledger.old_leader_returned_ns == at(7_050)
-    assert ledger.old_leader_returned_after_ns == 3_050 * MS
-    assert not ledger.left_the_leader_alone
+    assert report.write_outage_ns == 901 * MS  # 4.1 s to 5.001 s
+    assert (report.failed, report.unknown, report.redirected) == (1, 1, 1)
+    assert (report.elections, report.terms) == (2, 1)
+    assert report.old_leader_returned_ns == at(7_050)
+    assert report.old_leader_returned_after_ns == 3_050 * MS
+    assert not report.left_the_leader_alone
 
 
 def test_truncated_entries_were_acknowledged_only_if_it_is_the_same_entry() -> None:
-    script = crash()
+    script = crash_script()
     sent = (("n1", 50, 1), ("n1", 7, 1), ("n4", 51, 2))  # the last one was sent to n4 again
     for sequence, (node, index, attempts) in enumerate(sent, 1):
         script.write("c9", "k", 3_900, 3_950, node=node, log_index=index, attempts=attempts)
         assert script.history.operations[-1].write_id == f"c9:{sequence}"
-    (ledger,) = analyse(script.history).failovers
-    assert (ledger.truncated_entries, ledger.truncated_acknowledged) == (3, 1)
+    (report,) = analyse(script.history).failovers
+    assert (report.truncated_entries, report.truncated_acknowledged) == (3, 1)
 
 
-def test_a_slow_return_is_seen_as_such() -> None:
-    script = crash()
+def test_recovery_waits_for_the_baseline_throughput() -> None:
+    script = crash_script()
     script.history.closed_loop = True
     script.history.operations.clear()
-    loaded(script, (0, 4_000))
-    loaded(script, (5_000, 7_000), every=20)
-    loaded(script, (7_000, 10_000))
+    add_steady_writes(script, (0, 4_000))
+    add_steady_writes(script, (5_000, 7_000), every=20)
+    add_steady_writes(script, (7_000, 10_000))
     for operation in script.history.operations:
         operation.term = 2 if operation.invoke_ns < at(4_000) else 3
-    (ledger,) = analyse(script.history).failovers
-    assert steps(ledger)["first acknowledged write"] == 1_001
-    assert steps(ledger)["back to 95 %"] == pytest.approx(3_000, abs=60)
+    (report,) = analyse(script.history).failovers
+    assert step_times_ms(report)["first acknowledged write"] == 1_001
+    assert step_times_ms(report)["back to 95 %"] == pytest.approx(3_000, abs=60)
 
 
-def test_a_service_is_back_when_it_stays_and_a_backlog_is_no_sign_of_it() -> None:
-    """n4 serves c1 from 4.5 s on, first what had waited; c2 is cut off until 7 s."""
+def test_recovery_must_be_sustained_and_a_backlog_does_not_count() -> None:
+    """n4 serves c1 from 4.5 s on, starting with the backlog; c2 is isolated until 7 s."""
     script = Script(load_ms=10_000)
     script.role(-500, "n1", "leader", 2, "n1")
     script.fault("partition", ["n1"], 4_000, 7_000, sides=[["n1", "c2"], ["n2", "n3", "n4", "n5"]])
@@ -332,60 +335,60 @@ def test_a_service_is_back_when_it_stays_and_a_backlog_is_no_sign_of_it() -> Non
         script.write("c1", "k", due, served + 1, term=2 if due < 4_000 else 3)
         outcome = FAIL if 4_000 <= due < 7_000 else OK
         script.write("c2", "k", due, due + 1, outcome=outcome, term=2)
-    (ledger,) = analyse(script.history).failovers
-    assert steps(ledger)["first acknowledged write"] == 501
-    assert steps(ledger)["back to 95 %"] == pytest.approx(3_000, abs=60)
-    assert ledger.steps[-1].detail.startswith("not until the partition healed: 100 of 100")
+    (report,) = analyse(script.history).failovers
+    assert step_times_ms(report)["first acknowledged write"] == 501
+    assert step_times_ms(report)["back to 95 %"] == pytest.approx(3_000, abs=60)
+    assert report.steps[-1].detail.startswith("not until the partition healed: served 100 of 100")
 
 
-def test_a_fault_that_leaves_the_leader_alone_says_so() -> None:
-    script = crash()
+def test_a_fault_on_a_follower_is_reported_as_not_affecting_the_leader() -> None:
+    script = crash_script()
     script.history.faults[0].nodes = ["n5"]
-    (ledger,) = analyse(script.history).failovers
-    assert ledger.left_the_leader_alone
-    assert steps(ledger)["detected"] is None
-    assert steps(ledger)["elected"] is None
-    assert ledger.old_leader_returned_ns is None
+    (report,) = analyse(script.history).failovers
+    assert report.left_the_leader_alone
+    assert step_times_ms(report)["detected"] is None
+    assert step_times_ms(report)["elected"] is None
+    assert report.old_leader_returned_ns is None
 
 
-def test_a_leader_in_the_majority_is_left_alone_by_a_partition() -> None:
-    script = crash()
+def test_a_partition_does_not_affect_a_leader_in_the_majority() -> None:
+    script = crash_script()
     fault = script.history.faults[0]
     fault.kind, fault.nodes = "partition", []
     fault.sides = [["n2", "n3"], ["n1", "n4", "n5"]]
     assert analyse(script.history).failovers[0].left_the_leader_alone
     fault.sides = [["n1", "n3"], ["n2", "n4", "n5"]]
-    (ledger,) = analyse(script.history).failovers
-    assert not ledger.left_the_leader_alone
-    assert steps(ledger)["elected"] == 500
+    (report,) = analyse(script.history).failovers
+    assert not report.left_the_leader_alone
+    assert step_times_ms(report)["elected"] == 500
 
 
-def test_each_ledger_ends_where_the_next_fault_on_a_leader_begins() -> None:
-    script = crash()
+def test_each_failover_report_ends_at_the_next_fault_on_a_leader() -> None:
+    script = crash_script()
     script.fault("pause", ["n4"], 8_000, 9_000)
     script.event(8_300, "n2", "election_started", term=4, pre_vote=False, silence_ns=300 * MS)
     script.role(8_400, "n2", "leader", 4, "n2")
     script.role(9_010, "n4", "follower", 4, "n2")
     first, second = analyse(script.history).failovers
     assert (first.terms, first.elections, second.terms, second.elections) == (1, 2, 1, 1)
-    assert steps(second)["detected"] == 300
-    assert steps(second)["elected"] == 400
+    assert step_times_ms(second)["detected"] == 300
+    assert step_times_ms(second)["elected"] == 400
     assert second.old_leader_returned_ns == at(9_010)
 
 
-def test_a_leaderless_side_has_the_steps_that_exist() -> None:
+def test_a_leaderless_side_has_no_election_steps() -> None:
     script = Script(register=False, load_ms=10_000)
     script.fault("kill", ["n1"], 4_000, 7_000)
     script.event(4_510, "n3", "peer_suspected", peer="n1", silence_ns=510 * MS)
     script.event(4_200, "n3", "peer_suspected", peer="n2", silence_ns=510 * MS)
-    loaded(script, (0, 10_000))
-    (ledger,) = analyse(script.history).failovers
-    assert steps(ledger) == {
+    add_steady_writes(script, (0, 10_000))
+    (report,) = analyse(script.history).failovers
+    assert step_times_ms(report) == {
         "detected": 510,
         "first acknowledged write": 1,
         "back to 95 %": 1,
     }
-    assert ledger.steps[0].detail == "n3 suspected n1 after 510 ms of silence"
-    assert ledger.write_outage_ns == 0
-    assert not ledger.left_the_leader_alone
-    assert ledger.elections == 0
+    assert report.steps[0].detail == "n3 suspected n1 after 510 ms of silence"
+    assert report.write_outage_ns == 0
+    assert not report.left_the_leader_alone
+    assert report.elections == 0

@@ -21,7 +21,7 @@ def poisson(rate, seed=1, until_ms=4_000):
         yield now
 
 
-def writes(script):
+def write_availability(script):
     return analyse(script.history).availability["writes"]
 
 
@@ -31,7 +31,7 @@ def test_neither_idle_time_nor_normal_latency_is_an_outage(rate, latency_ms):
     script = Script(load_ms=4_000)
     for number, due in enumerate(poisson(rate)):
         script.write("c1", f"k{number % 20}", due, due + latency_ms)
-    assert writes(script).longest_outage_ns == 0
+    assert write_availability(script).longest_outage_ns == 0
 
 
 @pytest.mark.parametrize("rate", [40, 150, 600])
@@ -40,9 +40,9 @@ def test_an_outage_lasts_from_the_fault_until_a_request_is_served(rate):
     script.fault("pause", ["n1"], 2_000, 2_500)
     for number, due in enumerate(poisson(rate)):
         script.write("c1", f"k{number % 20}", due, 2_501 if 1_999 < due < 2_500 else due + 1)
-    found = writes(script)
-    assert found.longest_outage_ns == 501 * MS
-    assert found.outage_resolution_ns == pytest.approx(max(50, 4_000 / rate) * MS, rel=0.2)
+    result = write_availability(script)
+    assert result.longest_outage_ns == 501 * MS
+    assert result.outage_resolution_ns == pytest.approx(max(50, 4_000 / rate) * MS, rel=0.2)
 
 
 @pytest.mark.parametrize("seed", range(3))
@@ -53,15 +53,15 @@ def test_a_run_of_failures_in_a_partially_available_cluster_is_no_outage(seed, f
     for number, due in enumerate(poisson(60, seed)):
         failed = 1_000 < due < 3_000 and rng.random() < failing
         script.write("c1", f"k{number % 20}", due, due + 1, **({"outcome": FAIL} if failed else {}))
-    assert writes(script).longest_outage_ns == 0
+    assert write_availability(script).longest_outage_ns == 0
 
 
 def test_a_rejected_compare_and_set_was_served():
     script = Script(load_ms=1_000)
     for due in range(0, 1_000, 5):
         script.write("c1", "k", due, due + 1, outcome=FAIL, error="Conflict")
-    found = writes(script)
-    assert (found.longest_outage_ns, found.unserved) == (0, 0)
+    result = write_availability(script)
+    assert (result.longest_outage_ns, result.unserved) == (0, 0)
 
 
 def test_a_read_modify_write_is_due_when_its_read_is_due():
@@ -81,7 +81,7 @@ def test_a_closed_loop_has_an_outage_while_all_its_clients_are_blocked():
     for due in (*range(0, 300, 2), *range(700, 1_000, 2)):
         script.write("c1", "k", due, due + 1)
     script.write("c1", "k", 300, 699, outcome=UNKNOWN)
-    assert writes(script).longest_outage_ns == 401 * MS
+    assert write_availability(script).longest_outage_ns == 401 * MS
 
 
 def test_a_side_without_an_outage_has_its_failures_counted_instead():
@@ -97,9 +97,9 @@ def test_a_side_without_an_outage_has_its_failures_counted_instead():
 def assert_outage_matches_the_timeline(side):
     [failover] = side.failovers
     first_write_ns = measure(side, "first-write")
-    found = side.availability["writes"]
-    assert failover.write_outage_ns == found.longest_outage_ns
-    assert abs(found.longest_outage_ns - first_write_ns) <= found.outage_resolution_ns
+    result = side.availability["writes"]
+    assert failover.write_outage_ns == result.longest_outage_ns
+    assert abs(result.longest_outage_ns - first_write_ns) <= result.outage_resolution_ns
 
 
 @pytest.mark.long

@@ -18,7 +18,7 @@ def lost_ids(history: History) -> set[str | None]:
     return {write.write_id for write in lost_writes(View(history))}
 
 
-def failover(*, reader: str = "n2", read_at_ms: float = 40) -> Script:
+def failover_script(*, reader: str = "n2", read_at_ms: float = 40) -> Script:
     """Return a history in which n1 acknowledges c1:2 and c1:3, and n2 later overwrites both."""
     script = Script()
     old = script.write("c1", "a", 0, 1, node="n1")
@@ -32,12 +32,12 @@ def failover(*, reader: str = "n2", read_at_ms: float = 40) -> Script:
 
 
 def test_a_write_missed_by_the_new_leader_is_lost_with_the_rest_of_its_tenure() -> None:
-    assert lost_ids(failover().history) == {"c1:2", "c1:3"}
+    assert lost_ids(failover_script().history) == {"c1:2", "c1:3"}
 
 
 def test_a_stale_read_at_a_follower_proves_no_loss() -> None:
-    assert lost_ids(failover(reader="n3").history) == set()
-    assert lost_ids(failover(read_at_ms=20).history) == set(), "n2 did not lead yet"
+    assert lost_ids(failover_script(reader="n3").history) == set()
+    assert lost_ids(failover_script(read_at_ms=20).history) == set(), "n2 did not lead yet"
 
 
 def test_a_stale_read_at_a_deposed_leader_proves_no_loss() -> None:
@@ -52,27 +52,27 @@ def test_a_stale_read_at_a_deposed_leader_proves_no_loss() -> None:
 
 
 def test_a_write_that_the_new_leader_returns_later_is_not_lost() -> None:
-    script = failover()
+    script = failover_script()
     script.read("c3", "a", 45, 46, "c1:2", node="n2")
     assert lost_ids(script.history) == set()
 
 
 def test_a_restart_or_a_role_change_ends_the_lost_suffix() -> None:
-    restarted, reelected = failover(), failover()
+    restarted, reelected = failover_script(), failover_script()
     restarted.fault("kill", ["n1"], 11.2, 11.8)
     reelected.role(11.5, "n1", "leader", 3)
     assert lost_ids(restarted.history) == lost_ids(reelected.history) == {"c1:2"}
 
 
 def test_nothing_is_inferred_where_followers_forward_writes() -> None:
-    history = failover().history
+    history = failover_script().history
     history.promises = replace(REGISTER, forwards=True)
     assert lost_ids(history) == set()
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("keys", [30, 300])
-def test_clients_alone_reveal_nearly_all_that_the_nodes_report(keys: int) -> None:
+def test_client_operations_alone_reveal_most_truncated_writes(keys: int) -> None:
     """A real database reports neither truncations nor log positions."""
     settings = ["run.duration=6s", "fault[1].at=1s", f"workload.keys.count={keys}", "moment=[]"]
     plan = make_plan(load_scenario("split-brain:fencing-off", settings), 1)

@@ -1,4 +1,4 @@
-"""Fresh reads by the time since the write: what is measured, and that the prediction is true."""
+"""Freshness by time since the write: the measurement, and the accuracy of the prediction."""
 
 from dataclasses import replace
 from pathlib import Path
@@ -43,43 +43,43 @@ value_bytes = 10
 """
 
 
-def simulated(
+def simulate_quorums(
     folder: Path, r: int, w: int, seconds: int, rate: int, *, sync: bool = True
 ) -> History:
     """Return a run without repair on links that take 5 ms on average and vary widely."""
     path = folder / "partial-quorums.toml"
     path.write_text(SCENARIO.format(r=r, w=w, seconds=seconds, rate=rate))
-    room = SimulationSettings(
+    settings = SimulationSettings(
         network=NetworkSettings(within=Exponential(0, 5 * MS)), disk=DiskSettings(sync=sync)
     )
     plan = make_plan(load_scenario(path), 3)
-    return simulate(plan, Family.LEADERLESS, room, invariants=False, closely=True).history
+    return simulate(plan, Family.LEADERLESS, settings, invariants=False, closely=True).history
 
 
-def found(script: Script) -> Pbs:
+def pbs_report(script: Script) -> Pbs:
     result = pbs(View(script.history))
     assert result is not None
     return result
 
 
-def leaderless(**fields: object) -> Script:
+def leaderless_script(**fields: object) -> Script:
     return Script(register=False, **{"promises": QUORUM, **fields})
 
 
 @pytest.mark.long
 def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_path: Path) -> None:
-    result = pbs(View(simulated(tmp_path, r=1, w=1, seconds=8, rate=2000)))
+    result = pbs(View(simulate_quorums(tmp_path, r=1, w=1, seconds=8, rate=2000)))
     assert result is not None
     assert result.rmse is not None
     assert result.rmse_by_chance is not None
     assert result.rmse < 0.01
     assert result.rmse < 1.5 * result.rmse_by_chance
-    assert min(each.share for each in result.bins) < 0.7
-    reads = sum(each.reads for each in result.bins)
-    fresh = sum(each.fresh for each in result.bins)
-    expected = sum(each.reads * (each.predicted or 0) for each in result.bins)
-    stale = sum(each.reads * (each.predicted or 0) * (1 - (each.predicted or 0))
-                for each in result.bins)  # fmt: skip
+    assert min(bucket.share for bucket in result.bins) < 0.7
+    reads = sum(bucket.reads for bucket in result.bins)
+    fresh = sum(bucket.fresh for bucket in result.bins)
+    expected = sum(bucket.reads * (bucket.predicted or 0) for bucket in result.bins)
+    stale = sum(bucket.reads * (bucket.predicted or 0) * (1 - (bucket.predicted or 0))
+                for bucket in result.bins)  # fmt: skip
     assert abs(fresh - expected) < 4 * stale**0.5  # four standard deviations
     assert fresh < reads  # links are slow enough to show something
     assert set(result.drawn_from) == {
@@ -89,58 +89,58 @@ def test_prediction_and_measurement_differ_by_less_than_a_percentage_point(tmp_p
 
 
 def test_overlapping_quorums_are_predicted_and_found_never_stale(tmp_path: Path) -> None:
-    result = pbs(View(simulated(tmp_path, r=2, w=2, seconds=3, rate=1000)))
+    result = pbs(View(simulate_quorums(tmp_path, r=2, w=2, seconds=3, rate=1000)))
     assert result is not None
     assert result.bins
-    assert all(each.fresh == each.reads for each in result.bins)
-    assert {each.predicted for each in result.bins} == {1.0}
+    assert all(bucket.fresh == bucket.reads for bucket in result.bins)
+    assert {bucket.predicted for bucket in result.bins} == {1.0}
     assert result.rmse == 0.0
 
 
-def test_the_own_copy_of_a_coordinator_takes_a_sync_if_there_are_any(tmp_path: Path) -> None:
-    synced = simulated(tmp_path, r=1, w=1, seconds=1, rate=500).delays["own"]
+def test_the_coordinators_local_write_takes_one_fsync_if_sync_is_on(tmp_path: Path) -> None:
+    synced = simulate_quorums(tmp_path, r=1, w=1, seconds=1, rate=500).delays["own"]
     assert MS // 4 < sorted(synced)[len(synced) // 2] < MS, "half a millisecond"
-    at_once = simulated(tmp_path, r=1, w=1, seconds=1, rate=500, sync=False).delays["own"]
+    at_once = simulate_quorums(tmp_path, r=1, w=1, seconds=1, rate=500, sync=False).delays["own"]
     assert set(at_once) == {0}
 
 
-def test_a_read_is_held_against_the_newest_write_that_nothing_overlaps() -> None:
-    script = leaderless()
+def test_a_read_is_compared_with_the_newest_non_overlapping_write() -> None:
+    script = leaderless_script()
     old = script.write("c1", "k", 0, 2, node="n1")
     new = script.write("c1", "k", 10, 12, node="n1")
     script.read("c2", "k", 14, 15, old, node="n2")  # stale, 2 ms after
     script.read("c2", "k", 16, 17, new, node="n2")  # fresh, 4 ms after
     script.write("c1", "k", 30, 40, node="n1")
-    script.write("c3", "k", 35, 38, node="n3")  # overlaps: nobody can say which is newest
+    script.write("c3", "k", 35, 38, node="n3")  # overlaps: the newest write is ambiguous
     script.read("c2", "k", 50, 51, new, node="n2")
-    result = found(script)
-    assert [(each.reads, each.fresh) for each in result.bins] == [(1, 0), (1, 1)]
+    result = pbs_report(script)
+    assert [(bucket.reads, bucket.fresh) for bucket in result.bins] == [(1, 0), (1, 1)]
     assert result.rmse is None
     assert "not recorded" in result.note
 
 
-def test_what_may_have_happened_leaves_no_certain_newest_write() -> None:
-    script = leaderless()
+def test_an_unknown_write_makes_the_newest_write_uncertain() -> None:
+    script = leaderless_script()
     first = script.write("c1", "k", 0, 2)
     script.write("c3", "k", 5, 900, outcome=UNKNOWN)
     script.write("c3", "other", 5, 8, outcome=FAIL)  # never happened
     script.write("c1", "other", 10, 11)
     script.read("c2", "k", 20, 21, first)
     script.read("c2", "other", 20, 21)
-    assert [(each.reads, each.fresh) for each in found(script).bins] == [(1, 0)]
+    assert [(bucket.reads, bucket.fresh) for bucket in pbs_report(script).bins] == [(1, 0)]
 
 
-def test_reads_while_a_fault_lasts_are_left_out() -> None:
-    script = leaderless()
+def test_reads_during_a_fault_are_excluded() -> None:
+    script = leaderless_script()
     write = script.write("c1", "k", 0, 2)
     script.fault("kill", ["n1"], 100, 200)
     for start in (50, 99.5, 150, 250):
         script.read("c2", "k", start, start + 1, write)
-    assert sum(each.reads for each in found(script).bins) == 2
+    assert sum(bucket.reads for bucket in pbs_report(script).bins) == 2
 
 
-def test_reads_while_hints_follow_a_fault_are_left_out_and_purged_deletes_count_as_seen() -> None:
-    script = leaderless()
+def test_reads_during_handoff_are_excluded_and_purged_deletes_count_as_fresh() -> None:
+    script = leaderless_script()
     write = script.write("c1", "k", 0, 2)
     script.fault("kill", ["n1"], 100, 200)
     script.event(300, "n2", "hints_delivered", target="n1", hints=1, bytes=9)
@@ -149,45 +149,45 @@ def test_reads_while_hints_follow_a_fault_are_left_out_and_purged_deletes_count_
     delete = script.write("c1", "gone", 400, 402, DELETE)
     script.event(500, "n1", "tombstone_purged", key="gone", write_ids=[delete])
     script.read("c2", "gone", 600, 601)
-    result = found(script)
-    assert sum(each.reads for each in result.bins) == 3
-    assert all(each.fresh == each.reads for each in result.bins)
+    result = pbs_report(script)
+    assert sum(bucket.reads for bucket in result.bins) == 3
+    assert all(bucket.fresh == bucket.reads for bucket in result.bins)
     assert result.within_measured[0] == 1.0
 
 
-def test_nothing_is_said_without_quorums_and_overlap_needs_no_delays() -> None:
+def test_pbs_needs_quorums_and_overlapping_quorums_need_no_delays() -> None:
     assert pbs(View(Script().history)) is None
-    assert pbs(View(leaderless(promises=replace(QUORUM, n=0)).history)) is None
-    script = leaderless(promises=LAST_WRITE_WINS)
+    assert pbs(View(leaderless_script(promises=replace(QUORUM, n=0)).history)) is None
+    script = leaderless_script(promises=LAST_WRITE_WINS)
     script.read("c2", "k", 5, 6, script.write("c1", "k", 0, 2))
-    assert [each.predicted for each in found(script).bins] == [1.0]
+    assert [bucket.predicted for bucket in pbs_report(script).bins] == [1.0]
 
 
-def test_the_clients_own_ways_make_reads_fresher() -> None:
-    script = leaderless()
+def test_client_round_trips_make_reads_fresher() -> None:
+    script = leaderless_script()
     write = script.write("c1", "k", 0, 2, node="n1")
     script.read("c2", "k", 2.5, 3, write, node="n2")  # half a millisecond after
     script.history.delays = dict(DELAYS)
-    assert [each.predicted for each in found(script).bins] == [0.0]  # the copy takes 1 ms
+    assert [bucket.predicted for bucket in pbs_report(script).bins] == [0.0]  # the copy takes 1 ms
     script.history.delays |= {"reply": [MS // 3], "request": [MS // 3]}
-    assert [each.predicted for each in found(script).bins] == [1.0]
+    assert [bucket.predicted for bucket in pbs_report(script).bins] == [1.0]
 
 
-def test_a_read_that_is_passed_on_waits_for_its_first_node_before() -> None:
-    script = leaderless()
+def test_a_forwarded_read_includes_the_queue_of_its_first_node() -> None:
+    script = leaderless_script()
     write = script.write("c1", "k", 0, 2, node="n1")
     script.history.clients["c2"] = "n3"
     script.read("c2", "k", 2.5, 3, write, node="n2")  # half a millisecond after
     script.history.delays = DELAYS | {"forward": [MS // 3]}
-    assert [each.predicted for each in found(script).bins] == [0.0]  # the copy takes 1 ms
+    assert [bucket.predicted for bucket in pbs_report(script).bins] == [0.0]  # the copy takes 1 ms
     script.history.delays |= {"queue": [MS // 3]}
-    assert [each.predicted for each in found(script).bins] == [1.0]
+    assert [bucket.predicted for bucket in pbs_report(script).bins] == [1.0]
 
 
 @pytest.mark.parametrize(("seen", "behind"), [(2, 0), (1, 1), (0, 2)])
 def test_versions_behind_are_counted(seen: int, behind: int) -> None:
-    script = leaderless()
+    script = leaderless_script()
     writes = [script.write("c1", "k", ms, ms + 1) for ms in (0, 10, 20)]
     script.read("c2", "k", 30, 31, writes[seen])
-    within = found(script).within_measured
-    assert [round(each) for each in within] == [0] * behind + [1] * (10 - behind)
+    within = pbs_report(script).within_measured
+    assert [round(item) for item in within] == [0] * behind + [1] * (10 - behind)

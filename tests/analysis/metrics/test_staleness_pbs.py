@@ -23,7 +23,7 @@ TRIALS = 50_000
 
 
 def exponential(rate: float) -> Sampler:
-    """Return a sampler of waits without memory."""
+    """Return a sampler of exponentially distributed delays."""
     return lambda rng, trials, replicas: rng.exponential(1.0 / rate, (trials, replicas))
 
 
@@ -42,8 +42,8 @@ def mixture(share: float, one: Sampler, other: Sampler) -> Sampler:
     return draw
 
 
-class Drawn(Visibility):
-    """Answers by probability."""
+class Trials(Visibility):
+    """Trial results with quantile queries."""
 
     def fresh_at(self, t: float) -> float:
         return float(np.searchsorted(self.thresholds, t, side="right") / len(self.thresholds))
@@ -71,7 +71,7 @@ DISK_LEGS = Legs(DISK_WRITE, FAST, FAST, FAST)
 YMMR_LEGS = Legs(YMMR_WRITE, YMMR, YMMR, YMMR)
 
 
-def drawn(
+def run_trials(
     legs: Legs,
     r: int,
     w: int,
@@ -79,10 +79,10 @@ def drawn(
     seed: int = 1,
     own: Own = Own.NONE,
     trials: int = TRIALS,
-) -> Drawn:
+) -> Trials:
     rng = np.random.default_rng(seed)
-    found = visibility(legs, n, r, w, trials=trials, rng=rng, own=own)
-    return Drawn(found.thresholds, found.read_latencies, found.write_latencies)
+    result = visibility(legs, n, r, w, trials=trials, rng=rng, own=own)
+    return Trials(result.thresholds, result.read_latencies, result.write_latencies)
 
 
 @pytest.mark.parametrize(
@@ -96,7 +96,7 @@ def drawn(
         (5, 2, 2, {1: 0.7, 2: 0.91, 3: 0.973, 5: 0.9976, 10: 1.0000}),
     ],
 )
-def test_k_staleness_is_the_table_of_the_paper(
+def test_k_staleness_matches_the_table_in_the_paper(
     n: int, r: int, w: int, expected: dict[int, float]
 ) -> None:
     assert {k: round(within_versions(n, r, w, k), 4) for k in expected} == expected
@@ -108,32 +108,32 @@ def test_overlapping_quorums_never_miss() -> None:
             for w in range(1, n + 1):
                 assert (miss_probability(n, r, w) == 0) == (r + w > n)
                 if r + w > n:
-                    found = drawn(DISK_LEGS, r, w, n, trials=2_000)
-                    assert found.fresh_at(0) == 1.0  # exactly
-                    assert found.thresholds[-1] == 0.0
+                    result = run_trials(DISK_LEGS, r, w, n, trials=2_000)
+                    assert result.fresh_at(0) == 1.0  # exactly
+                    assert result.thresholds[-1] == 0.0
 
 
 def test_ssd_is_nearly_always_fresh() -> None:
-    found = drawn(SSD_LEGS, 1, 1)
-    assert found.fresh_at(0) == pytest.approx(0.974, abs=0.002)
-    assert 1.7 <= found.fresh_until(0.999) <= 2.3
-    assert drawn(SSD_LEGS, 2, 1).fresh_at(0) > 0.999
+    result = run_trials(SSD_LEGS, 1, 1)
+    assert result.fresh_at(0) == pytest.approx(0.974, abs=0.002)
+    assert 1.7 <= result.fresh_until(0.999) <= 2.3
+    assert run_trials(SSD_LEGS, 2, 1).fresh_at(0) > 0.999
 
 
-def test_disks_take_their_time() -> None:
-    found = drawn(DISK_LEGS, 1, 1)
-    assert found.fresh_at(0) == pytest.approx(0.437, abs=0.008)
-    assert found.fresh_at(10) == pytest.approx(0.926, abs=0.008)
-    assert 43 <= found.fresh_until(0.999) <= 63
-    assert 13 <= drawn(DISK_LEGS, 2, 1).fresh_until(0.999) <= 15.2
-    assert 40 <= drawn(DISK_LEGS, 1, 2).fresh_until(0.999) <= 56
+def test_spinning_disks_match_the_published_staleness() -> None:
+    result = run_trials(DISK_LEGS, 1, 1)
+    assert result.fresh_at(0) == pytest.approx(0.437, abs=0.008)
+    assert result.fresh_at(10) == pytest.approx(0.926, abs=0.008)
+    assert 43 <= result.fresh_until(0.999) <= 63
+    assert 13 <= run_trials(DISK_LEGS, 2, 1).fresh_until(0.999) <= 15.2
+    assert 40 <= run_trials(DISK_LEGS, 1, 2).fresh_until(0.999) <= 56
 
 
-def test_the_heavy_tail_of_ymmr() -> None:
-    found = drawn(YMMR_LEGS, 1, 1)
-    assert found.fresh_at(0) == pytest.approx(0.893, abs=0.004)
-    assert 1_330 <= found.fresh_until(0.999) <= 1_550
-    assert 150 <= drawn(YMMR_LEGS, 2, 1).fresh_until(0.999) <= 275
+def test_the_heavy_tail_of_ymmr_matches_the_paper() -> None:
+    result = run_trials(YMMR_LEGS, 1, 1)
+    assert result.fresh_at(0) == pytest.approx(0.893, abs=0.004)
+    assert 1_330 <= result.fresh_until(0.999) <= 1_550
+    assert 150 <= run_trials(YMMR_LEGS, 2, 1).fresh_until(0.999) <= 275
 
 
 @pytest.mark.parametrize(
@@ -142,9 +142,9 @@ def test_the_heavy_tail_of_ymmr() -> None:
 )
 def test_latencies_of_single_replica_quorums(legs: Legs, read: float, write: float) -> None:
     # At the p99.9 of a heavy tail 50,000 trials spread by 6 %; the mean of twelve runs does not.
-    found = [drawn(legs, 1, 1, seed=seed) for seed in range(1, 13)]
-    reads = [each.read_latency(0.999) for each in found]
-    writes = [each.write_latency(0.999) for each in found]
+    result = [run_trials(legs, 1, 1, seed=seed) for seed in range(1, 13)]
+    reads = [item.read_latency(0.999) for item in result]
+    writes = [item.write_latency(0.999) for item in result]
     assert sum(reads) / len(reads) == pytest.approx(read, rel=0.03)
     assert sum(writes) / len(writes) == pytest.approx(write, rel=0.03)
 
@@ -154,55 +154,57 @@ def test_latencies_of_single_replica_quorums(legs: Legs, read: float, write: flo
     [(DISK_LEGS, 2, 21.05), (DISK_LEGS, 3, 112.6), (YMMR_LEGS, 2, 437), (YMMR_LEGS, 3, 1_868)],
 )
 def test_latencies_of_larger_write_quorums(legs: Legs, w: int, expected: float) -> None:
-    found = [drawn(legs, 1, w, seed=seed).write_latency(0.999) for seed in range(1, 5)]
-    assert sum(found) / len(found) == pytest.approx(expected, rel=0.05)
+    result = [run_trials(legs, 1, w, seed=seed).write_latency(0.999) for seed in range(1, 5)]
+    assert sum(result) / len(result) == pytest.approx(expected, rel=0.05)
 
 
-def test_more_replicas_are_more_often_behind() -> None:
-    assert drawn(DISK_LEGS, 1, 1, n=2).fresh_at(0) == pytest.approx(0.575, abs=0.008)
-    assert drawn(DISK_LEGS, 1, 1, n=10).fresh_at(0) == pytest.approx(0.210, abs=0.008)
+def test_more_replicas_make_stale_reads_more_likely() -> None:
+    assert run_trials(DISK_LEGS, 1, 1, n=2).fresh_at(0) == pytest.approx(0.575, abs=0.008)
+    assert run_trials(DISK_LEGS, 1, 1, n=10).fresh_at(0) == pytest.approx(0.210, abs=0.008)
 
 
 def test_exponential_delays() -> None:
     one = exponential(1.0)
-    quick = drawn(Legs(exponential(4.0), one, one, one), 1, 1)
+    quick = run_trials(Legs(exponential(4.0), one, one, one), 1, 1)
     assert quick.fresh_at(0) == pytest.approx(0.943, abs=0.01)
     assert quick.fresh_until(0.999) == pytest.approx(1.02, rel=0.1)
-    slow = drawn(Legs(exponential(0.1), one, one, one), 1, 1)
+    slow = run_trials(Legs(exponential(0.1), one, one, one), 1, 1)
     assert slow.fresh_at(0) == pytest.approx(0.420, abs=0.01)
     assert slow.fresh_until(0.999) == pytest.approx(63.4, rel=0.1)
 
 
-def test_a_coordinator_that_reads_what_it_wrote_itself_is_always_fresh() -> None:
-    assert drawn(DISK_LEGS, 1, 1, own=Own.SAME).fresh_at(0) == 1.0
-    apart = drawn(DISK_LEGS, 1, 1, own=Own.APART)  # fresh once the one copy has arrived
+def test_reading_through_the_write_coordinator_is_always_fresh() -> None:
+    assert run_trials(DISK_LEGS, 1, 1, own=Own.SAME).fresh_at(0) == 1.0
+    apart = run_trials(DISK_LEGS, 1, 1, own=Own.APART)  # fresh once the one copy has arrived
     draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
     for t in (0.5, 5, 20):
         assert apart.fresh_at(t) == pytest.approx(float((draws <= t).mean()), abs=0.01)
 
 
-def test_copies_are_ahead_by_what_the_coordinators_own_one_takes_to_be_durable() -> None:
+def test_the_coordinators_fsync_gives_other_replicas_a_head_start() -> None:
     def always(delay: float) -> Sampler:
         return lambda rng, trials, replicas: np.full((trials, replicas), delay)
 
     slow = Legs(DISK_WRITE, always(1000), FAST, FAST, own=always(5))
-    apart = drawn(slow, 1, 1, own=Own.APART)
+    apart = run_trials(slow, 1, 1, own=Own.APART)
     draws = DISK_WRITE(np.random.default_rng(3), TRIALS, 1)
     for t in (0, 5, 20):
         assert apart.fresh_at(t) == pytest.approx(float((draws <= t + 5).mean()), abs=0.01)
     assert apart.write_latency(0.5) == 5
     quick = Legs(always(1), always(1), FAST, FAST, own=always(5))
-    assert drawn(quick, 1, 1, own=Own.APART).write_latency(0.5) == 2, "another is first"
+    assert run_trials(quick, 1, 1, own=Own.APART).write_latency(0.5) == 2, (
+        "another replica acknowledges first"
+    )
 
 
-def test_drawing_from_measurements_gives_what_the_distribution_gives() -> None:
+def test_sampling_measured_delays_matches_their_distribution() -> None:
     rng = np.random.default_rng(5)
     measured = [observed(leg(rng, 40_000, 1).ravel()) for leg in (DISK_WRITE, FAST, FAST, FAST)]
-    found, exact = drawn(Legs(*measured), 1, 1), drawn(DISK_LEGS, 1, 1)
+    result, exact = run_trials(Legs(*measured), 1, 1), run_trials(DISK_LEGS, 1, 1)
     for t in (0, 1, 5, 10, 20):
-        assert found.fresh_at(t) == pytest.approx(exact.fresh_at(t), abs=0.01)
+        assert result.fresh_at(t) == pytest.approx(exact.fresh_at(t), abs=0.01)
 
 
-def test_the_same_seed_draws_the_same() -> None:
-    one, other = (drawn(SSD_LEGS, 1, 1, seed=9).thresholds for _ in range(2))
+def test_the_same_seed_gives_the_same_trials() -> None:
+    one, other = (run_trials(SSD_LEGS, 1, 1, seed=9).thresholds for _ in range(2))
     assert (one == other).all()

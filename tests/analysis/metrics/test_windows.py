@@ -32,7 +32,7 @@ target = "Frankfurt"
 """
 
 
-def partitioned():
+def partitioned_side():
     """c1 fails from 300 ms on, and its last blocked write succeeds after healing at 600 ms."""
     script = Script(load_ms=1_000)
     script.fault("partition", ["n1", "n2"], 300, 600, sides=SIDES)
@@ -45,14 +45,14 @@ def partitioned():
 
 
 def test_a_fault_is_not_averaged_with_healthy_time():
-    side = partitioned()
+    side = partitioned_side()
     rates = [measure(side, f"windows.{p}.writes.ok_share") for p in ("before", "during", "after")]
     assert rates == [1, 0.5, 1]
     assert measure(side, "writes-acknowledged") == 0.86
 
 
 def test_a_write_that_waited_for_the_healing_was_not_acknowledged_during_the_partition():
-    side = partitioned()
+    side = partitioned_side()
     assert measure(side, "fault-late-writes") == 1
     assert measure(side, "windows.during_minority_side.writes.ok_share") == 0
     assert measure(side, "windows.during_majority_side.writes.ok_share") == 1

@@ -6,9 +6,9 @@ from replication.analysis.findings import RunFindings, SideFindings
 from replication.plan import client_policy
 
 _TO_EQUALISE = {
-    client_policy.READ_MODIFY_WRITE: "workload.update selects the method of each side.",
-    client_policy.TRANSACTIONS: "workload.atomic = false makes them equal.",
-    client_policy.WRITE_RETRIES: "workload.retries = 0 makes them equal.",
+    client_policy.READ_MODIFY_WRITE: "Set workload.update to choose each side's method.",
+    client_policy.TRANSACTIONS: "Set workload.atomic = false to remove the difference.",
+    client_policy.WRITE_RETRIES: "Set workload.retries = 0 to remove the difference.",
 }
 
 

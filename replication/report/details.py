@@ -21,6 +21,15 @@ VERSIONS_MAX = 10
 ROWS_MAX = 100
 NAMES_MAX = 100
 _SPANS = ("duration_ns", "outage_ns", "age_ns", "after_fault_ns")  # other _ns are timestamps
+# Labels of the repair counters whose stored names are not self-explanatory.
+_COUNTER_LABELS = {
+    "stand_ins_asked": "requests to fallback nodes",
+    "taken_for_dead": "suspicions",
+    "versions_healed": "versions restored by read repair",
+    "hedges_won": "hedged reads that answered first",
+    "read_repairs_shed": "read repairs dropped under load",
+    "stale_rings_refused": "requests refused for an outdated ring",
+}
 
 
 def _table(
@@ -104,10 +113,10 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
     }
     for label, counts in (
         ("Data loss by kind", losses),
-        ("Acknowledged writes replaced unseen", report.vanished_by_cause),
-        ("How the sibling sets ended", report.ended),
-        ("Who resolved them by a write", report.resolvers),
-        ("What replicas did for each other", report.repairs),
+        ("Acknowledged writes lost in conflicts, by cause", report.vanished_by_cause),
+        ("Sibling sets by outcome", report.ended),
+        ("Sibling sets resolved, by client", report.resolvers),
+        ("Repair and coordination counters", report.repairs),
     ):
         parts = [_counted(name, count) for name, count in counts.items() if count]
         if parts:
@@ -115,72 +124,73 @@ def _conflict_sentences(side: SideFindings) -> Iterable[str]:
 
 
 def _counted(name: str, count: int) -> str:
-    label = name.replace("_", " ")
-    return f"{label} {formats.byte_count(count) if 'bytes' in label else formats.count(count)}"
+    label = _COUNTER_LABELS.get(name) or name.replace("_", " ")
+    return f"{label} ({formats.byte_count(count) if 'bytes' in name else formats.count(count)})"
 
 
 def _conflict_tables(side: SideFindings) -> Iterable[Table]:
     report, origin_ns = side.conflicts, side.load_start_ns
     table = partial(_table, origin_ns)
     yield from table(
-        "Hints that waited for a node",
+        "Hinted handoff",
         side.handoffs,
-        "node; back = start_ns; hints; size = bytes; from nodes = senders; took = duration_ns; "
-        "p90 meanwhile = during.p90_ms; p99 meanwhile = during.p99_ms; p90 before = before.p90_ms; "
+        "node; returned at = start_ns; hints; size = bytes; senders; duration = duration_ns; "
+        "p90 during = during.p90_ms; p99 during = during.p99_ms; p90 before = before.p90_ms; "
         "p99 before = before.p99_ms; refused = refused_count",
-        "Before: of all operations before any fault.",
+        "Percentiles are client latencies during the handoff and before the first fault.",
     )
     if side.gossip is not None:
         yield from table(
-            "News that went round by gossip: a node that was suspected lives",
+            "Gossip updates: suspected nodes announcing that they are alive",
             side.gossip.spreads,
-            "node; incarnation; said = begun_ns; the last one knew = ended_ns; who = last; rounds; "
-            "known to = heard; of others = of",
-            f"A round takes {formats.setting_duration(side.gossip.round_ns)}; log2 of the nodes is "
+            "node; incarnation; announced = begun_ns; reached all = ended_ns; last node = last; "
+            "rounds; nodes reached = heard; other live nodes = of",
+            f"A round takes {formats.setting_duration(side.gossip.round_ns)}; log2 of the node "
+            "count is "
             f"{formats.number(side.gossip.log2_nodes)}.",
             side.gossip.count,
         )
     yield from table(
-        "The keys that suffered most",
+        "Keys with the most conflicts",
         report.worst_keys,
-        "key; replaced unseen = vanished; deletes undone = undone; differs at the end = differs;"
-        "appeared; stale reads = stale_reads; most siblings = sibling_count_max;"
+        "key; lost writes = vanished; deletes undone = undone; differs at the end = differs;"
+        "unacknowledged writes applied = appeared; stale reads = stale_reads; most siblings = "
+        "sibling_count_max;"
         "sibling sets = sibling_sets; pairs",
     )
     yield from table(
-        "Acknowledged writes that were replaced by one that had not seen them",
+        "Acknowledged writes overwritten by a write that had not read them",
         report.vanished,
         "write = write_id; key; value; acknowledged = acknowledged_ns; by = acknowledged_by;"
-        "in its place = winner; cause; why",
+        "replaced by = winner; cause; explanation = why",
         total=report.vanished_count,
     )
     yield from table(
         "Writes that took effect without an acknowledgement",
         report.appeared,
-        "write = write_id; key; the client was told = outcome; error; at = told_ns;"
-        "first read = seen_ns",
-        "Without a first read only a replica held it.",
+        "write = write_id; key; client outcome = outcome; error; at = told_ns;first read = seen_ns",
+        "A write without a first read was stored on a replica but never read.",
         report.failed_visible + report.unknown_visible,
     )
     yield from table(
         "The stalest reads",
         side.staleness.worst,
-        "client; operation; key; by = node; begun = at_ns; age = age_ns; returned",
+        "client; operation; key; served by = node; started = at_ns; age = age_ns; returned",
         total=side.staleness.stale,
     )
     if report.space_time is not None:
         yield space_time.story(report.space_time, origin_ns)
     if report.conflicts:
         yield Table(
-            "Concurrent versions and how they ended",
-            ["key", "seen", "dot", "writer", "value", "via", "ended"],
+            "Concurrent versions and their resolution",
+            ["key", "observed", "dot", "writer", "value", "coordinator", "outcome"],
             [row for conflict in report.conflicts for row in _conflict_rows(conflict, origin_ns)],
             formats.shown_of(len(report.conflicts), report.sibling_sets),
         )
     if report.pairs:
         yield Table(
             "Pairs of concurrent writes",
-            ["key", "writer", "via", "when", "had read", "apart", "became"],
+            ["key", "writer", "coordinator", "time", "had read", "gap", "outcome"],
             [row for pair in report.pairs for row in _pair_rows(pair, origin_ns)],
             formats.shown_of(len(report.pairs), report.pair_count),
         )
@@ -249,17 +259,18 @@ def _convergence(side: SideFindings) -> Iterable[str]:
         return
     healed = formats.moment(report.heal_ns, side.load_start_ns)
     if report.converged_ns is None:
-        yield f"Healed at {healed}; the replicas were not equal while the run watched."
+        yield f"Healed at {healed}; the replicas did not converge before the run ended."
     else:
         after = formats.duration_ns(report.after_heal_ns)
-        yield f"Healed at {healed}; all replicas were equal {after} later."
+        yield f"Healed at {healed}; all replicas converged {after} later."
     keys = f"{formats.plural(report.keys, 'key')} compared"
     if report.differing_at_heal is not None:
         keys += f", {formats.count(report.differing_at_heal)} differed when healed"
     yield f"{keys}, {formats.count(len(report.differing_at_end))} differ at the end."
     if report.watched and report.watched[0][0] >= report.heal_ns:
         yield (
-            "Compared from healing on: asking real nodes for all they hold would disturb the load."
+            "Replicas were compared only after healing, because scanning real nodes would "
+            "disturb the workload."
         )
     if report.differing_at_end:
         yield f"Keys that differ: {_names(report.differing_at_end, DIFFERING_KEYS_MAX)}."
@@ -267,7 +278,7 @@ def _convergence(side: SideFindings) -> Iterable[str]:
 
 def failovers(run: RunFindings) -> list[Chapter]:
     """Return the failover report of every side."""
-    none = ["No fault of this run has a failover ledger."]
+    none = ["This run had no fault that could cause a failover."]
     return [
         Chapter(name, [] if side.failovers else none, list(_failover_tables(side)))
         for name, side in run.sides.items()
@@ -280,59 +291,60 @@ def _failover_tables(side: SideFindings) -> Iterable[Table]:
         yield from table(
             f"Fault {failover.fault}: {failover.words}",
             failover.steps,
-            "step = name; at = at_ns; after the fault = after_fault_ns; how it is known = detail",
+            "step = label; at = at_ns; after the fault = after_fault_ns; evidence = detail",
             " ".join(_failover_sentences(failover)),
         )
         yield from table(
-            f"Fault {failover.fault}: the operations of the clients on each side",
+            f"Fault {failover.fault}: client operations on each side of the partition",
             failover.by_side,
             "side = name; ok; failed; unknown; redirected",
         )
     yield from table(
-        "What each fault cost",
+        "Impact of each fault",
         side.failovers,
         "fault; write outage = write_outage_ns; read outage = read_outage_ns; failed; unknown; "
         "redirected; elections; terms; split votes = split_votes; pre-votes = pre_votes; "
-        "log entries dropped = truncated_entries; of them acknowledged = truncated_acknowledged; "
-        "which = dropped_acknowledged; old leader = old_leader; "
-        "a follower again = old_leader_returned_ns",
+        "log entries truncated = truncated_entries; of which acknowledged = "
+        "truncated_acknowledged; "
+        "write ids = dropped_acknowledged; old leader = old_leader; "
+        "rejoined at = old_leader_returned_ns",
     )
     yield from table(
-        "Leases: who might answer reads by its clock alone",
+        "Leader leases (a lease holder may serve reads locally)",
         side.leases,
-        "node; term; from = start_ns; to, as it noticed = end_ns; why it ended = why",
+        "node; term; from = start_ns; end noticed = end_ns; reason for ending = why",
     )
     yield from table(
-        "Standbys: who lagged, and how many a write waited for",
+        "Standby lag and changes to synchronous replication",
         side.standbys,
-        "at = at_ns; primary = node; says that it = words",
+        "at = at_ns; primary = node; event = words",
     )
     yield from table(
-        "Followers that were too far behind for the log, and got a snapshot",
+        "Snapshots sent to lagging followers",
         side.snapshots,
-        "node; from = sender; index; begun = start_ns; took = duration_ns; size = bytes; "
-        "sent = bytes_sent; operations meanwhile = during.count; p99 meanwhile = during.p99_ms; "
+        "node; from = sender; index; started = start_ns; duration = duration_ns; size = bytes; "
+        "sent = bytes_sent; operations during = during.count; p99 during = during.p99_ms; "
         "p99 before any fault = before.p99_ms",
-        "Sent: what went out for it, repetitions included, as the sender told.",
+        "Sent: bytes reported by the sender, including retransmissions.",
     )
     yield from table(
         "Split brain: two leaders acknowledged writes in the same interval",
         side.split_brains,
         "from = start_ns; to = end_ns; old leader = old; its term = old_term; writes = old_writes; "
         "new leader = new; its term = new_term; writes = new_writes; lost = lost_count; "
-        "which = lost",
-        "The old leader's writes count from the new one's first acknowledgement on, and only those "
-        "that were begun after it: no answer that was merely late is among them.",
+        "lost write ids = lost",
+        "The old leader's writes count only if they began after the new leader's first "
+        "acknowledgement, which excludes responses that were merely delayed.",
     )
 
 
 def _failover_sentences(failover: Failover) -> Iterable[str]:
     if failover.left_the_leader_alone:
-        yield "The fault did not touch a leader: no failover was due."
+        yield "The fault did not affect the leader, so no failover was needed."
     if failover.took_the_majority:
-        yield "With this fault no majority was left: nobody could lead until some were back."
+        yield "The fault left no majority, so no leader could be elected until nodes recovered."
     if failover.handed_over:
-        yield "The leader handed over before it went: nobody had to miss it."
+        yield "The leader transferred leadership first, so no election timeout had to expire."
     expected = failover.prediction
     if expected is not None:
         mean, low, high = (
@@ -346,7 +358,7 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
         elected_ns = expected.elected_ns
         elected = "" if elected_ns is None else f"; elected after {formats.duration_ns(elected_ns)}"
         yield (
-            f"Predicted from the timeouts: detected after {mean} on average, in nine of ten cases "
+            f"Predicted from the timeouts: detected after {mean} on average, in 90 % of cases "
             f"between {low} and {high}{elected}."
         )
         yield from _formula(expected)
@@ -355,28 +367,29 @@ def _failover_sentences(failover: Failover) -> Iterable[str]:
 def _formula(expected: FailoverPrediction) -> Iterable[str]:
     if expected.resigned_ns:
         yield (
-            f"The leader gives up {formats.setting_duration(expected.resigned_ns)} after it last "
-            "heard from a majority, and is missed from then on."
+            f"The leader steps down {formats.setting_duration(expected.resigned_ns)} after it last "
+            "heard from a majority, and the followers' election timeouts start then."
         )
     spread_ns = expected.timeout_max_ns - expected.timeout_min_ns
     first = formats.duration_ns(expected.timeout_min_ns + spread_ns / (expected.followers + 1))
     low = formats.setting_duration(expected.timeout_min_ns)
-    between = f"waits between {low} and {formats.setting_duration(expected.timeout_max_ns)}"
+    between = f"has a timeout between {low} and {formats.setting_duration(expected.timeout_max_ns)}"
     nodes = formats.plural(expected.followers, "node")
     if not spread_ns:
-        waits = f"Each of {nodes} gives up {low}"
+        waits = f"Each of {nodes} times out {low}"
     elif expected.followers > 1:
-        waits = f"Each of {nodes} {between}, so the first of them gives up {first}"
+        waits = f"Each of {nodes} {between}, so the first of them times out {first}"
     else:
-        waits = f"The node whose turn is first {between}, and gives up {first}"
-    yield f"{waits} after it last heard of the leader, on average."
+        waits = f"The highest-priority node {between}, and times out {first}"
+    yield f"{waits} after the leader's last message, on average."
     every = f"a heartbeat every {formats.setting_duration(expected.heartbeat_ns)}"
     if expected.write_gap_ns is not None:
         every += f" and a write every {formats.duration_ns(expected.write_gap_ns)}"
     heard = formats.duration_ns(expected.heard_ns)
-    yield f"With {every}, that was {heard} before, on average."
+    yield f"With {every}, that message came {heard} before the fault, on average."
     if expected.round_ns is not None:
         yield (
-            f"Then {formats.plural(expected.rounds, 'round')} of votes, each taken as the median "
-            f"write before the fault ({formats.duration_ns(expected.round_ns)})."
+            f"The election adds {formats.plural(expected.rounds, 'voting round')}, each estimated "
+            "as the median write latency before the fault "
+            f"({formats.duration_ns(expected.round_ns)})."
         )

@@ -18,7 +18,7 @@ SIDE_GAP = 18
 
 TITLES = {
     "differing": "keys whose replicas differ",
-    "siblings": "sibling sets that nobody has resolved",
+    "siblings": "unresolved sibling sets",
 }
 
 
@@ -49,7 +49,7 @@ def drawing(summary: Summary) -> str:
         block = _block(str(head), timeline_chart.Frame(head.found, x), maxima, top, bottom)
         parts.append(svg.group(list(block), "side"))
         top = bottom + AXIS_HEIGHT + SIDE_GAP
-    label = "Keys whose replicas differed and open sibling sets over time"
+    label = "Keys whose replicas differed and unresolved sibling sets over time"
     return svg.drawing(parts, WIDTH, top, label)
 
 
@@ -72,9 +72,9 @@ def _block(
     if converged_ns is not None:
         at = frame.at(converged_ns)
         yield svg.line(at, plots_top, at, bottom, "converged")
-        before = at + svg.text_width("all equal") + 10 > frame.x.end
+        before = at + svg.text_width("converged") + 10 > frame.x.end
         label_x, end = (at - 6, " end") if before else (at + 6, "")
-        yield svg.text("all equal", label_x, plots_top + 12, f"converged-text{end}")
+        yield svg.text("converged", label_x, plots_top + 12, f"converged-text{end}")
 
 
 def _steps(

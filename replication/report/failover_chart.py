@@ -33,7 +33,7 @@ STEPS_RIGHT = 90  # room for the last number
 STEP_HEIGHT = 24
 BAR_HEIGHT = 12
 
-Steps = Sequence[tuple[str, int]]  # name, nanoseconds after the fault
+Steps = Sequence[tuple[str, int]]  # label, nanoseconds after the fault
 
 
 def _by_fault(summary: Summary) -> dict[int, list[tuple[Head, Failover]]]:
@@ -60,7 +60,7 @@ def waterfalls(summary: Summary) -> Iterable[tuple[str, Markup]]:
 
 def _steps(failover: Failover) -> Steps:
     """Return the observed steps in time order."""
-    steps = [(step.name, step.after_fault_ns) for step in failover.steps]
+    steps = [(step.label, step.after_fault_ns) for step in failover.steps]
     seen = [(name, after_ns) for name, after_ns in steps if after_ns is not None]
     return sorted(seen, key=lambda step: step[1])
 
@@ -127,7 +127,7 @@ def drawings(summary: Summary) -> list[Drawing]:
             drawing, notes = _draw(subjects)
             charts.append(Drawing(title, drawing, lanes.kinds(marks), " ".join(notes)))
     if charts and len(charts) < len(faults):
-        hidden = formats.plural(len(faults) - len(charts), "further fault")
+        hidden = formats.plural(len(faults) - len(charts), "more fault")
         charts[-1] = replace(charts[-1], note=f"{charts[-1].note} {hidden} not drawn.".strip())
     return charts
 
@@ -146,8 +146,8 @@ def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
         parts.append(svg.group(list(panel.window(clients, bottom)), "side"))
         top = bottom + AXIS_HEIGHT + PANEL_GAP
         if hidden:
-            others = formats.plural(hidden, "further client")
-            notes.append(f"{side}: {others} without trouble not shown.")
+            others = formats.plural(hidden, "more client")
+            notes.append(f"{side}: {others} with fewer errors not shown.")
         if picture.left_out:
             notes.append(f"{side}: only {picture.left_out} shown.")
         start_ns, end_ns = picture.election_start_ns, picture.election_end_ns
@@ -156,7 +156,7 @@ def _draw(subjects: list[_Subject]) -> tuple[Markup, list[str]]:
             panel = _Panel(subject, start_ns - margin_ns, end_ns + 2 * margin_ns, top, LARGE_PITCH)
             parts.append(svg.group(list(panel.election(start_ns)), "side"))
             top = panel.bottom + AXIS_HEIGHT + PANEL_GAP
-    label = "Nodes and clients around the fault; the tables say the same in words"
+    label = "Nodes and clients around the fault; the tables contain the same data"
     return svg.drawing(parts, WIDTH, top, label), notes
 
 
@@ -207,7 +207,9 @@ class _Panel:
         for step in subject.failover.steps:
             if step.at_ns is not None and frame.x.low <= frame.seconds(step.at_ns) <= frame.x.high:
                 x = frame.at(step.at_ns)
-                tooltip = f"{step.name}: {formats.duration_ns(step.after_fault_ns)} after the fault"
+                tooltip = (
+                    f"{step.label}: {formats.duration_ns(step.after_fault_ns)} after the fault"
+                )
                 line = svg.line(x, top, x, bottom, "step-line")
                 yield svg.group([svg.tooltip(tooltip), line])
         end, clients_top = frame.at(subject.picture.end_ns), self.bottom + CLIENTS_GAP
@@ -226,7 +228,7 @@ class _Panel:
         after = formats.duration_ns(start_ns - self.subject.fault_ns)
         title = f"the election, which began {after} after the fault"
         yield svg.text(title, LEFT, self.top + 18, "panel-title")
-        yield from self._nodes(start_ns, "first asked", self.bottom)
+        yield from self._nodes(start_ns, "election start", self.bottom)
         for mark in self.inside:
             if mark.sent_ns is not None and mark.sender in rows:
                 granted = "granted" if mark.kind.endswith("granted") else "refused"

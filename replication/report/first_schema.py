@@ -7,6 +7,7 @@ measured them between consecutive responses, even if no request was pending.
 
 import sqlite3
 
+from replication.analysis.records.service import StepName
 from replication.plan.metrics import Unit, find_measure
 
 _SIDES = {
@@ -42,10 +43,10 @@ _FAILOVERS = {
     "dropped-acknowledged": "truncated_acknowledged",
 }
 _STEPS = {
-    "detected": "detected",
-    "elected": "elected",
-    "first-write": "first acknowledged write",
-    "recovered": "back to 95 %",
+    "detected": StepName.DETECTED,
+    "elected": StepName.ELECTED,
+    "first-write": StepName.FIRST_WRITE,
+    "recovered": StepName.RECOVERED,
 }
 
 
@@ -86,7 +87,7 @@ def copy_runs(connection: sqlite3.Connection) -> None:
         return
     for name, value in _values().items():
         metric = find_measure(name)
-        assert metric is not None, f"{name} is a measure"
+        assert metric is not None, f"{name} is not in the metric catalogue"
         unit = "ms" if metric.unit is Unit.DURATION else metric.unit.value
         connection.execute(
             "INSERT INTO measures (run, side, name, label, unit, value)"

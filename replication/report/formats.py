@@ -33,7 +33,7 @@ SYMBOLS = {Verdict.VALID: "✔", Verdict.VIOLATED: "✘", Verdict.UNKNOWN: "?"}
 # For a property that the side does not guarantee: the result is informational and fails no run.
 UNPROMISED_WORDS = {Verdict.VALID: "held", Verdict.VIOLATED: "violated", Verdict.UNKNOWN: "unknown"}
 UNPROMISED_SYMBOL = "○"
-EXPECTED = {Verdict.VALID: "✔ met", Verdict.VIOLATED: "✘ not met", Verdict.UNKNOWN: "? not judged"}
+EXPECTED = {Verdict.VALID: "✔ met", Verdict.VIOLATED: "✘ not met", Verdict.UNKNOWN: "? unknown"}
 
 T = TypeVar("T")
 # Length limits of non-prose fields. Users copy commands and paths, so those are never truncated.
@@ -70,7 +70,7 @@ def moment(at_ns: int | None, origin_ns: int) -> str:
 
 def shown_of(shown: int, total: int) -> str:
     """Return a note on how much of a list is shown, or "" if all of it is."""
-    return f"The first {count(shown)} of {count(total)}." if total > shown else ""
+    return f"Showing the first {count(shown)} of {count(total)}." if total > shown else ""
 
 
 def comparison(base: float | None, other: float | None, more: str, less: str) -> str:

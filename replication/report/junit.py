@@ -43,7 +43,7 @@ def junit_xml(summary: Summary) -> str:
                 SubElement(case, tag, message=message)
             if text:
                 SubElement(case, "system-out").text = text
-        lines = [f"promise: {findings.promise}"]
+        lines = [f"guarantees: {findings.promise}"]
         lines += [f"{row.label}: {row.text(side)}" for row in summary.short]
         SubElement(suite, "system-out").text = "\n".join(lines)
         _count(suite)
@@ -62,9 +62,9 @@ def _cases(summary: Summary, side: str, found: SideFindings) -> Iterable[Case]:
     for judgement in (judgement for judgement in summary.judgements if judgement.side == side):
         finding, message = judgement.finding, judgement.finding.summary
         if finding.verdict is Verdict.UNKNOWN:
-            message = f"could not be judged: {finding.reason}"
+            message = f"could not be checked: {finding.reason}"
         if not finding.promised:
-            message = f"not promised by this side ({judgement.mark}): {message}"
+            message = f"not guaranteed by this side ({judgement.mark}): {message}"
         tag = _tag(finding.verdict, finding.promised)
         yield finding.title, finding.seconds, tag, message, list(_lines(judgement))
     for result in (result for result in summary.run.expectations if result.side == side):

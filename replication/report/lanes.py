@@ -14,29 +14,29 @@ WRITE_HEIGHT = 9.0
 
 # For each kind of mark: its SVG path, centred on its point, and its legend label.
 _MARKS: dict[str, tuple[str, str]] = {
-    "pre-vote": ("m0-4.5a4.5 4.5 0 1 1 0 9a4.5 4.5 0 1 1 0-9z", "asks for pre-votes"),
-    "stood": ("m0-5.5l5 9.5h-10z", "stands for election"),
+    "pre-vote": ("m0-4.5a4.5 4.5 0 1 1 0 9a4.5 4.5 0 1 1 0-9z", "requests pre-votes"),
+    "stood": ("m0-5.5l5 9.5h-10z", "starts an election"),
     "pre-granted": ("m-4.5-.5l3.5 4l6-8", "grants a pre-vote"),
     "pre-refused": ("m-4-4l8 8m-8 0l8-8", "refuses a pre-vote"),
     "granted": ("m-4.5-.5l3.5 4l6-8", "grants its vote"),
     "refused": ("m-4-4l8 8m-8 0l8-8", "refuses its vote"),
-    "leads": ("m0-6.5l6.5 6.5l-6.5 6.5l-6.5-6.5z", "leads"),
+    "leads": ("m0-6.5l6.5 6.5l-6.5 6.5l-6.5-6.5z", "becomes leader"),
     "suspects": ("m-4-4h8v8h-8z", "suspects a peer"),
-    "trusts": ("m-4-4h8v8h-8zm1.5 4l2 2l3-4.5", "trusts it again"),
+    "trusts": ("m-4-4h8v8h-8zm1.5 4l2 2l3-4.5", "stops suspecting a peer"),
     "starts": ("m-3.5-5.5l9 5.5l-9 5.5z", "starts"),
     "lease": ("m-4.5 4h9m-9-8h9m-4.5 0v8", "gains or loses its lease"),
-    "transfer": ("m-5-3h7m-3-3l4 3l-4 3m7 0h-7m3-3l-4 3l4 3", "hands leadership over"),
-    "truncated": ("m0 5.5l-5-9.5h10z", "drops log entries"),
-    "siblings": ("m-5-3h6v6h-6zm4 0h6v6h-6z", "holds siblings"),
+    "transfer": ("m-5-3h7m-3-3l4 3l-4 3m7 0h-7m3-3l-4 3l4 3", "transfers leadership"),
+    "truncated": ("m0 5.5l-5-9.5h10z", "truncates its log"),
+    "siblings": ("m-5-3h6v6h-6zm4 0h6v6h-6z", "stores siblings"),
     "resolved": ("m-5 0h10m-4-4l4 4l-4 4", "a write replaces siblings"),
     "dropped": (
         "m-4-4l8 8m-8 0l8-8m-9.5 4a5.5 5.5 0 1 1 11 0a5.5 5.5 0 1 1-11 0",
         "drops a version",
     ),
     "repaired": ("m-5 0h10m-5-5v10", "read repair"),
-    "hint": ("m-4.5-4.5h9v9h-9zm0 0l4.5 4.5l4.5-4.5", "keeps a hint for another node"),
-    "undone": ("m4-4a5 5 0 1 0 1 4m-1-7v3.5h-3.5", "takes a deleted version back"),
-    "event": ("m0-3a3 3 0 1 1 0 6a3 3 0 1 1 0-6z", "another event"),
+    "hint": ("m-4.5-4.5h9v9h-9zm0 0l4.5 4.5l4.5-4.5", "stores a hint for another node"),
+    "undone": ("m4-4a5 5 0 1 0 1 4m-1-7v3.5h-3.5", "restores a deleted version"),
+    "event": ("m0-3a3 3 0 1 1 0 6a3 3 0 1 1 0-6z", "other event"),
 }
 _SOLID = ("stood", "leads", "starts", "truncated")
 
@@ -126,7 +126,7 @@ def operation_bar(
     height = BAR_HEIGHTS.get(each.kind, WRITE_HEIGHT)
     begun = formats.moment(each.start_ns, origin_ns)
     box = (start, middle - height / 2, max(end - start, 2.0), height)
-    bar = svg.rect(*box, f"op {each.outcome}", f"{each.words}; begun at {begun}", rx=2)
+    bar = svg.rect(*box, f"op {each.outcome}", f"{each.words}; started at {begun}", rx=2)
     return bar + (svg.rect(*box, "hatched passive", rx=2) if each.outcome == "fail" else "")
 
 

@@ -13,6 +13,11 @@ from replication.report import formats
 from replication.report.clients import client_remarks
 
 _SENTENCES = re.compile(r"(?<=\.) ")
+_VERDICT_PHRASES = {
+    Verdict.VALID: "Passed",
+    Verdict.VIOLATED: "Failed",
+    Verdict.UNKNOWN: "Inconclusive",
+}
 
 
 @dataclass(frozen=True, slots=True)
@@ -101,10 +106,10 @@ class Judgement:
 
     @property
     def more(self) -> str:
-        """Return "and 12 further violations" if there are more violations than witnesses."""
+        """Return "and 12 more violations" if there are more violations than witnesses."""
         hidden = self.finding.violations - len(self.witnesses)
         shown = bool(self.witnesses) and hidden > 0
-        return f"and {formats.plural(hidden, 'further violation')}" if shown else ""
+        return f"and {formats.plural(hidden, 'more violation')}" if shown else ""
 
     @property
     def needs_words(self) -> bool:
@@ -149,21 +154,21 @@ class Head:
         """Return whether the side met its guarantees, or why that is unknown, as a sentence."""
         side = self.found
         if side.verdict is Verdict.VIOLATED:
-            return f"{self.title} broke a promise"
+            return f"{self.title} violated its guarantees"
         if side.problems:
-            return f"{self.title} could not be judged: {side.problems[0]}"
+            return f"{self.title} could not be checked: {side.problems[0]}"
         if side.promises_nothing and side.doubt is None:
-            return f"{self.title} gives no guarantees and is checked against the expectations only"
+            return f"{self.title} makes no guarantees and is checked against the expectations only"
         if side.promises_nothing:
-            return f"{self.title} promises nothing that could be judged"
+            return f"{self.title} makes no guarantees that can be checked"
         if side.verdict is Verdict.VALID:
             doubt = f", but {side.doubt}" if side.doubt else ""
-            return f"{self.title} kept its promises{doubt}"
+            return f"{self.title} met its guarantees{doubt}"
         unknown = (
             finding for finding in side.findings.values() if finding.verdict is Verdict.UNKNOWN
         )
         reason = next(finding.reason or finding.summary for finding in unknown if finding.promised)
-        return f"{self.title} could not be judged: {reason}"
+        return f"{self.title} could not be checked: {reason}"
 
 
 def remarks(found: Sequence[RunFindings]) -> list[str]:
@@ -184,9 +189,12 @@ def remarks(found: Sequence[RunFindings]) -> list[str]:
     return [*notes, *client_remarks(found)]
 
 
-def missed_words(verdicts: Sequence[Verdict]) -> str:
-    """Return the opening phrase for a result in which not all verdicts are VALID."""
-    return "Not as expected" if Verdict.VIOLATED in verdicts else "Not all could be judged"
+def verdict_phrase(verdict: Verdict, expectations: Sequence[Verdict]) -> str:
+    """Return a verdict with its count of expectations: "Failed (5 of 6 expectations met)"."""
+    if not expectations:
+        return _VERDICT_PHRASES[verdict]
+    total = formats.plural(len(expectations), "expectation")
+    return f"{_VERDICT_PHRASES[verdict]} ({expectations.count(Verdict.VALID):,} of {total} met)"
 
 
 @dataclass(frozen=True, slots=True)
@@ -233,14 +241,16 @@ class Summary:
         if results := [result.verdict for result in self.run.expectations]:
             met = results.count(Verdict.VALID)
             clauses.append(f"{met} of {formats.plural(len(results), 'expectation')} met")
-        return ("; ".join(clauses) or "nothing was judged") + "."
+        text = "; ".join(clauses) or "Nothing was checked"
+        return f"{text}."
 
     @property
     def shortfall(self) -> str:
         """Say why the run did not pass: its first unmet expectation, or each side's verdict."""
         for result in self.run.expectations:
             if result.verdict is not Verdict.VALID:
-                return f"{result.side}: {result.words}; it was {result.observed or 'not seen'}."
+                observed = result.observed or "nothing"
+                return f"{result.side}: expected: {result.words}; observed: {observed}."
         return "" if self.run.verdict is Verdict.VALID else self.verdict_words
 
     @property
@@ -249,15 +259,15 @@ class Summary:
         results = [result.verdict for result in self.run.expectations]
         met, total = results.count(Verdict.VALID), len(results)
         if met < total:
-            return f"{missed_words(results)} ({met} of {total}): {self.shortfall}"
+            return f"{verdict_phrase(self.run.verdict, results)}: {self.shortfall}"
         if total and not self.shortfall:
-            return f"As expected ({total} of {total})."
+            return f"{verdict_phrase(self.run.verdict, results)}."
         return self.verdict_words if self.run.answer else ""
 
     @property
     def note_title(self) -> str:
-        """The heading of the comparison column, which names the side that is compared."""
-        return f"{self.heads[1].side} is" if len(self.heads) == 2 else ""
+        """The heading of the comparison column, such as "leaderless vs. leader"."""
+        return " vs. ".join(head.side for head in self.heads[::-1]) if len(self.heads) == 2 else ""
 
     def side_by_side(self, section: Section) -> Table:
         """Return a section as text, with the comparisons if it has any."""
@@ -272,8 +282,8 @@ class Summary:
     def expected(self) -> Table:
         """The table of the run's expectations and their results."""
         return Table(
-            "What was expected",
-            ["place", "side", "expected", "observed", "result"],
+            "Expectations",
+            ["in scenario", "side", "expected", "observed", "result"],
             [
                 [
                     result.place,

@@ -164,7 +164,7 @@ def _first_violation(judgements: list[Judgement]) -> tuple[str, str] | None:
     if not candidates:
         return None
     unpromised, _, _, anchor = min(candidates)
-    return anchor, "See the first anomaly" if unpromised else "See how a promise was broken"
+    return anchor, "See the first anomaly" if unpromised else "See the first violated guarantee"
 
 
 def _swatch(content: str, words: str) -> Swatch:
@@ -191,6 +191,6 @@ def _picture_legend(kinds: list[str]) -> list[Swatch]:
         _box("op ok", "write", lanes.WRITE_HEIGHT),
         _box("op unknown", "unknown", lanes.WRITE_HEIGHT),
         _box("op fail", "fail", lanes.WRITE_HEIGHT),
-        _swatch(svg.path(["M9 1.5l4 4.5l-4 4.5"], "turn"), "turned to another node"),
+        _swatch(svg.path(["M9 1.5l4 4.5l-4 4.5"], "turn"), "switched to another node"),
         *(_swatch(*lanes.mark_key(kind)) for kind in kinds),
     ]

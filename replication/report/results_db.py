@@ -124,8 +124,8 @@ def _enable_wal(connection: sqlite3.Connection) -> None:
 def _set_older_tables_aside(connection: sqlite3.Connection, path: Path) -> None:
     (version,) = connection.execute("PRAGMA user_version").fetchone()
     if version > SCHEMA_VERSION:
-        known = f"schema {version}, this version knows {SCHEMA_VERSION}"
-        raise ConfigError([f"{path} has {known}: upgrade, or move the file away"])
+        known = f"schema {version}, but this release supports up to {SCHEMA_VERSION}"
+        raise ConfigError([f"{path} has {known}: upgrade, or move the file elsewhere"])
     if version < SCHEMA_VERSION:
         tables = "SELECT name FROM sqlite_master WHERE type = 'table' AND name NOT LIKE 'sqlite_%'"
         for (name,) in connection.execute(tables).fetchall():

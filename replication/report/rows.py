@@ -16,7 +16,6 @@ from replication.plan.metrics import (
     BY_REGION,
     DURING_FAULTS,
     MEASURES,
-    SLOWEST_REGION,
     Better,
     Measure,
     Subject,
@@ -27,21 +26,25 @@ from replication.report import formats
 from replication.report.model import Cell, Row, Section
 
 _ABOUT = {
-    Subject.CLIENTS: "Latency counts from the intended start: waiting for a slow cluster is in it.",
-    Subject.FAULTS: "Of the requests that were due while any fault was in force. Latencies "
+    Subject.CLIENTS: (
+        "Latency is measured from a request's scheduled start, so it includes queueing."
+    ),
+    Subject.FAULTS: "Covers the requests that were due while a fault was active. Latencies "
     "describe successful requests only.",
     Subject.DATA: "A lost write was dropped by the store; the count is a lower bound. "
     "A lost update was overwritten by another client, which also happens on a single node.",
-    Subject.FAILOVER: "Times count from the moment at which the fault was in force. Of several "
-    "faults the longest.",
-    Subject.COST: "Of all nodes together.",
+    Subject.FAILOVER: (
+        "Times are measured from the injection of the fault. With several faults, the maximum is "
+        "shown."
+    ),
+    Subject.COST: "Totals over all nodes.",
 }
 _FACTORS = {Unit.DURATION: ("longer", "shorter"), Unit.COUNT: ("more", "fewer")}
 
 
 ROWS_MAX = 7  # of the short table
-NOT_SEEN = "not seen"  # cannot be observed from outside the nodes
-OTHER_DISK = "other disk"  # a simulated disk, while other sides use real disks
+NOT_SEEN = "not observable"  # cannot be observed from outside the nodes
+OTHER_DISK = "simulated disk"  # a simulated disk, while other sides use real disks
 
 
 Columns = Mapping[str, Sequence[SideFindings]]  # one entry per seed; cells show the median
@@ -102,7 +105,7 @@ def _leaders(run: RunFindings) -> Row:
         name: Cell(formats.sentence(", then ".join(side.leader_regions) or formats.DASH))
         for name, side in run.sides.items()
     }
-    return Row("Region of the leader", cells)
+    return Row("Leader's region", cells)
 
 
 def _measures(columns: Columns, asked: Sequence[str]) -> Iterator[Measure]:
@@ -114,7 +117,7 @@ def _measures(columns: Columns, asked: Sequence[str]) -> Iterator[Measure]:
     for metric in dict.fromkeys([*MEASURES, *named]):
         if metric.path.startswith(BY_REGION):
             for name in regions:
-                label = metric.label.replace(SLOWEST_REGION, formats.sentence(name))
+                label = metric.label_for(region=formats.sentence(name))
                 yield replace(metric, label=label, path=metric.path.replace("*", spelled(name), 1))
             continue
         yield metric

@@ -87,7 +87,7 @@ def create(runs: Path, scenario: str, seed: int, started_unix_ns: int) -> Path:
             folder.rmdir()
             raise
         return folder
-    raise ConfigError([f"{runs / base}: {_SAME_SECOND_MAX - 1} runs have this name already"])
+    raise ConfigError([f"{runs / base}: {_SAME_SECOND_MAX - 1} runs already have this name"])
 
 
 def link_latest(folder: Path) -> None:
@@ -99,7 +99,7 @@ def link_latest(folder: Path) -> None:
         os.replace(temporary, link)
     except OSError as error:
         temporary.unlink(missing_ok=True)
-        raise ConfigError([f"{link} cannot become a link: {error.strerror}"]) from None
+        raise ConfigError([f"cannot create the symlink {link}: {error.strerror}"]) from None
 
 
 def list_runs(runs: Path) -> list[RunEntry]:
@@ -175,7 +175,7 @@ def find_run(runs: Path, name: str) -> Path:
     if len(prefixed) == 1:
         return runs / prefixed[0]
     if prefixed:
-        raise ConfigError([f"{name!r} is the beginning of several runs: {_listed(prefixed)}"])
+        raise ConfigError([f"{name!r} is ambiguous; it matches the runs {_listed(prefixed)}"])
     of_scenario = [path for path, match in folders if match[2] == name]
     if of_scenario:
         return of_scenario[0]
@@ -188,7 +188,7 @@ def _nothing_here(runs: Path, names: list[str], wanted: str = "") -> str:
     if not names:
         return f"there are no runs in {runs}"
     if not wanted:
-        return f"there is {_listed(names)}"
+        return f"not found; available runs: {_listed(names)}"
     close = [name for name in names if wanted in name]
     close += get_close_matches(wanted, names, _SUGGESTIONS_MAX, cutoff=0.4)
     return f"did you mean {_listed(list(dict.fromkeys(close)) or names)}?"
@@ -218,7 +218,7 @@ def write_reports(folder: Path, run: RunFindings) -> Path:
     try:
         results_db.import_run(folder.parent / DATABASE, folder.name, run)
     except (ConfigError, sqlite3.Error) as error:  # a failed import must not fail the run
-        log.warning("%s lacks this run: %s", folder.parent / DATABASE, error)
+        log.warning("could not add this run to %s: %s", folder.parent / DATABASE, error)
     return written
 
 
@@ -273,7 +273,9 @@ def find_one(runs: Path, name: str) -> Path:
     folder = find_run(runs, name)
     several = _compared(folder)
     if several:
-        raise ConfigError([f"{name!r} compares several runs; name one: {', '.join(several)}"])
+        raise ConfigError(
+            [f"{name!r} is a comparison of several runs; choose one of {', '.join(several)}"]
+        )
     return folder
 
 

@@ -63,8 +63,8 @@ def story(picture: SpaceTime, origin_ns: int) -> Table:
     ]
     left_out = f" {picture.left_out} not shown." if picture.left_out else ""
     return Table(
-        title=f"{picture.key}, the worst key, step by step",
-        columns=["at", "who", "what", "versions", "of which are new"],
+        title=f"Timeline of {picture.key}, the most affected key",
+        columns=["time", "client or node", "event", "versions", "new versions"],
         rows=rows,
         note=f"Chosen because {picture.why}.{left_out}",
     )
@@ -89,15 +89,15 @@ def drawings(summary: Summary) -> Iterable[Drawing]:
         if picture is None:
             continue
         note = (
-            "Not to scale: every moment has the same width, in order of time. A line joins an "
-            "operation with the node that answered it, or was asked last; rings are the "
-            "replicas whose answers counted. The letters are explained in the table. Chosen "
+            "Not to scale: events are evenly spaced in time order. A line joins an operation to "
+            "the last node it contacted; rings mark the replicas in its quorum. The letters are "
+            "explained in the table. Chosen "
             f"because {picture.why}."
         )
         if picture.left_out:
             note += f" {picture.left_out} not shown."
-        title = f"{head.side}: key {picture.key} in space and time"
-        label = "Writes, reads and versions of one key; the table says the same in words"
+        title = f"{head.side}: space-time diagram of key {picture.key}"
+        label = "Writes, reads and versions of one key; the table contains the same data"
         space = _Space(head.found, picture)
         drawing = svg.drawing(space.draw(), WIDTH, space.bottom, label)
         yield Drawing(title, drawing, lanes.kinds(picture.nodes), note)

@@ -62,12 +62,13 @@ def _with_comparable_latencies(run: RunFindings) -> RunFindings:
 
 
 _VERDICTS_ABOUT = (
-    "PASS and FAIL judge what a side promises. A check marked ○ is no promise of that side: "
-    "it informs and fails nothing. UNKNOWN is never a pass."
+    "PASS and FAIL apply to a side's guarantees. A check marked ○ is not guaranteed by that side "
+    "and is informational only. UNKNOWN is never a pass."
 )
 _LADDER_ABOUT = (
-    "How consistent each side was, whatever it promises: convergent, the four session guarantees, "
-    "causal, sequential, linearizable. What held below is implied by what held above."
+    "The consistency models that each side satisfied, regardless of its guarantees. From weakest "
+    "to strongest: eventual consistency, the four session guarantees, causal, sequential, "
+    "linearizable. Each implies the weaker ones."
 )
 
 
@@ -84,8 +85,11 @@ def _verdicts(run: RunFindings) -> list[Section]:
     if ladders:
         strongest = {name: Cell(ladder.strongest or "none") for name, ladder in ladders.items()}
         violated = {name: Cell(ladder.broke or "none") for name, ladder in ladders.items()}
-        rungs = [Row("Strongest that held", strongest), Row("First that broke", violated)]
-        sections.append(Section("Consistency ladder", rungs, _LADDER_ABOUT))
+        rungs = [
+            Row("Strongest model satisfied", strongest),
+            Row("Weakest model violated", violated),
+        ]
+        sections.append(Section("Consistency models", rungs, _LADDER_ABOUT))
     return sections
 
 
@@ -98,7 +102,7 @@ def _verdict_cell(side: SideFindings, check: str) -> Cell:
         amount = max(finding.violations, len(finding.witnesses))
         detail = f", {formats.plural(amount, 'violation')}" if amount else ""
     else:
-        detail = f", {formats.count(finding.coverage.judged)} judged"
+        detail = f", {formats.count(finding.coverage.judged)} checked"
     return Cell(mark + detail, finding.verdict, finding.promised)
 
 
@@ -151,16 +155,16 @@ def _witness(anchor: str, side: SideFindings, witness: Witness) -> WitnessText:
 
 
 def _coverage(coverage: Coverage) -> Iterable[str]:
-    yield formats.plural(coverage.judged, "operation") + " judged"
+    yield formats.plural(coverage.judged, "operation") + " checked"
     if coverage.keys:
         yield formats.plural(coverage.keys, "key")
     for amounts in (coverage.by_outcome, coverage.by_kind):
         if amounts:
             yield ", ".join(f"{formats.count(amount)} {name}" for name, amount in amounts.items())
     for fault, amount in coverage.by_fault.items():
-        yield f"{formats.count(amount)} acknowledged while fault {fault} lasted"
+        yield f"{formats.count(amount)} acknowledged during fault {fault}"
     for side, amount in coverage.by_side.items():
-        yield f"{formats.count(amount)} of clients under {side}"
+        yield f"{formats.count(amount)} acknowledged to the clients on one side ({side})"
     if coverage.smallest:
         yield coverage.smallest
 
@@ -171,19 +175,19 @@ UNSENT_SHARE_MAX = 0.01
 # median latency above 100 % of that time predicted that the run failed.
 CLIENT_SHARE_MAX = 0.8
 SEED_WORDS = (
-    "The seed fixes the operations, their intended times and the faults; it does not fix how the "
-    "operating system schedules processes, so numbers differ a little from run to run."
+    "The seed fixes the operations, their scheduled times and the faults, but not the operating "
+    "system's scheduling, so results vary slightly between runs."
 )
 SIMULATED_SEED_WORDS = (
-    "Simulated: virtual time, network and disk. The same seed gives the same run to the last bit; "
-    "its durations follow the model, not a machine."
+    "Simulated: virtual time, network and disk. The same seed reproduces the run exactly. "
+    "Durations come from the simulator's model, not from real hardware."
 )
 NOT_WATCHED_WORDS = (
-    "Whether this machine was too busy is not known: its kernel does not count how long processes "
-    "wait for a core (/proc/PID/schedstat)."
+    "CPU contention could not be measured: this kernel does not report how long processes wait "
+    "for a core (/proc/PID/schedstat)."
 )
 ONE_RUN_WORDS = (
-    "One run of each side: small differences are noise. Repeat with other seeds before choosing."
+    "Each side ran once, so small differences are noise. Repeat with other seeds before deciding."
 )
 
 
@@ -209,11 +213,11 @@ def _trust_marks(run: RunFindings) -> list[TrustMark]:
 def _busy_words(machine: MachineReport) -> str:
     """Describe which processes waited for a CPU core, and the CPU use of other programs."""
     shares = {
-        "The nodes were": machine.nodes_waited_share,
-        "The load driver was": machine.driver_waited_share,
+        "The nodes": machine.nodes_waited_share,
+        "The load driver": machine.driver_waited_share,
     }
     waited = [
-        f"{who} ready to run and had no core for {formats.share(share)} of the load "
+        f"{who} waited for a CPU core for {formats.share(share)} of the workload "
         f"(limit {WAITED_SHARE_MAX:.0%})."
         for who, share in shares.items()
         if share is not None
@@ -221,14 +225,14 @@ def _busy_words(machine: MachineReport) -> str:
     others = (
         []
         if machine.others_share is None
-        else [f"Other programs used {formats.share(machine.others_share)} of its cores."]
+        else [f"Other programs used {formats.share(machine.others_share)} of the CPU."]
     )
     return " ".join(
         [
             "This machine was too busy.",
             *waited,
             *others,
-            "Durations, rates and shares of this side say nothing about its cluster.",
+            "This side's latencies, throughput and success rates are unreliable.",
         ]
     )
 
@@ -237,7 +241,7 @@ def _side_marks(name: str, side: SideFindings, answer: str) -> Iterable[TrustMar
     if side.machine.too_busy:
         yield TrustMark(name, _busy_words(side.machine), True)
     if side.interrupted:
-        yield TrustMark(name, "Interrupted: judged on what was recorded until then.", True)
+        yield TrustMark(name, "Interrupted: only the history recorded so far was checked.", True)
     for problem in (problem for problem in side.problems if problem not in answer):
         yield TrustMark(name, f"Problem: {problem}", True)
     yield from _driver_marks(name, side)
@@ -245,8 +249,9 @@ def _side_marks(name: str, side: SideFindings, answer: str) -> Iterable[TrustMar
     if side.polled_every_ns:
         interval = formats.duration_ns(side.polled_every_ns)
         message = (
-            f"Seen from outside: nodes were asked every {interval} who leads, and elections are "
-            "known no more exactly. What nodes noticed, and sent to each other, is not seen."
+            f"Observed from outside: the nodes were polled for their leader every {interval}, "
+            "which limits the precision of election times. Internal events and messages are not "
+            "visible."
         )
         yield TrustMark(name, message, False)
     for finding in side.findings.values():
@@ -255,7 +260,8 @@ def _side_marks(name: str, side: SideFindings, answer: str) -> Iterable[TrustMar
     warmup_ns = side.measure_start_ns - side.load_start_ns
     if warmup_ns > 0:
         message = (
-            f"The first {formats.setting_duration(warmup_ns)} are warm-up: checked, not measured."
+            f"The {formats.setting_duration(warmup_ns)} warm-up is checked for "
+            "correctness, but excluded from metrics."
         )
         yield TrustMark(name, message, False)
     if side.thinned:
@@ -270,14 +276,14 @@ def _driver_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
         significant = busy or side.lag_share is None or side.lag_share > LAG_SHARE_MAX
         share = formats.share(side.lag_share)
         verdict = (
-            f"latencies are partly its own (up to {share} of them)"
+            f"up to {share} of the measured latency is the driver's own lag"
             if significant
-            else f"at most {share} of the median or of the p99 of the latencies is its own"
+            else f"its lag is at most {share} of the median and p99 latency"
         )
         message = (
-            f"Generator-bound: the load driver began 1 of 100 operations over "
+            f"Generator-bound: the load driver started 1 % of operations more than "
             f"{formats.duration_ns(driver.send_lag_ns_p99)} late (limit "
-            f"{formats.setting_duration(SEND_LAG_NS_P99_MAX)}; half of them within "
+            f"{formats.setting_duration(SEND_LAG_NS_P99_MAX)}; median "
             f"{formats.duration_ns(driver.send_lag_ns_p50)}) and used "
             f"{formats.share(driver.cpu_share)} of a core (limit {CPU_SHARE_MAX:.0%}): {verdict}."
         )
@@ -287,7 +293,7 @@ def _driver_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
     if unsent > 0:
         message = (
             f"{formats.count(unsent)} of {formats.plural(driver.planned, 'planned operation')} "
-            "were never begun: their clients were still waiting when the load ended."
+            "were never started: their clients were still blocked when the workload ended."
         )
         yield TrustMark(name, message, unsent > UNSENT_SHARE_MAX * driver.planned)
 
@@ -304,10 +310,10 @@ def _client_marks(name: str, side: SideFindings) -> Iterable[TrustMark]:
         needed = ceil(driver.clients * latency_ns / (CLIENT_SHARE_MAX * budget_ns))
         nearly = "nearly as long, " if latency_ns < budget_ns else ""
         message = (
-            f"{formats.plural(driver.clients, 'client')} carry {formats.rate(per_s)} only while an "
-            f"answer takes less than {formats.duration_ns(budget_ns)}; here it took "
-            f"{nearly}{formats.duration_ns(latency_ns)}. What was not served may be the clients' "
-            f"doing: set workload.clients to at least {needed}."
+            f"{formats.plural(driver.clients, 'client')} can sustain {formats.rate(per_s)} only "
+            f"if a request takes less than {formats.duration_ns(budget_ns)}; here it took "
+            f"{nearly}{formats.duration_ns(latency_ns)}. Too few clients may have caused the "
+            f"unserved requests: set workload.clients to at least {needed}."
         )
         yield TrustMark(name, message, True)
 

@@ -4,6 +4,8 @@ Drawings are embedded in an HTML page, so they have no namespace. Colours come f
 sheet by class, so one drawing serves the light, dark and print themes.
 """
 
+from __future__ import annotations
+
 from collections.abc import Callable, Iterable, Sequence
 from dataclasses import dataclass
 from html import escape
@@ -80,7 +82,7 @@ def circle(x: float, y: float, radius: float, class_: str) -> str:
 
 
 def levels(
-    y: "Linear", ticks: Iterable[float], left: float, right: float, words: Callable[[float], str]
+    y: Linear, ticks: Iterable[float], left: float, right: float, words: Callable[[float], str]
 ) -> Iterable[str]:
     """Yield a horizontal grid line for each tick of an axis, with its label on the left."""
     for tick in ticks:

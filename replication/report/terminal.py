@@ -64,7 +64,7 @@ def _print(
         if summary.as_expected:
             console.print(Text(summary.as_expected), width=width)
         # Users copy these lines, and a truncated or wrapped command would fail.
-        for line in ([f"Page:  {page}"] if page else []) + [f"Again: {summary.run.again}"]:
+        for line in ([f"Report: {page}"] if page else []) + [f"Reproduce: {summary.run.again}"]:
             console.print(Text(line), soft_wrap=True)
     text = "".join(line.rstrip(" ") + "\n" for line in capture.get().splitlines())
     if "utf" not in console.encoding.lower():

@@ -4,6 +4,8 @@ Time 0 is the start of each side's load, so the same operation or fault has the 
 both sides. All axes use the same scale on both sides, so lengths are comparable.
 """
 
+from __future__ import annotations
+
 import re
 from collections.abc import Iterable, Mapping, Sequence
 from dataclasses import dataclass
@@ -226,7 +228,8 @@ def window(frame: Frame, fault: FaultRecord) -> tuple[float, float]:
     return start, max(frame.at(end_ns), start + 1.5)
 
 
-_CLIENTS = re.compile(r" and clients [^;]*?(?= off from|;|$)")
+# The client list in a fault's description, such as " and clients c1, c4 ... c73 (25 in all)".
+_CLIENTS = re.compile(r" and clients [\w-]+(?:(?:, | \.\.\. )[\w-]+)*(?: \(\d[^)]*\))?")
 
 
 def _fault_label(fault: FaultRecord, whole: bool = False) -> str:
@@ -432,14 +435,14 @@ def figure(summary: Summary) -> tuple[Markup, dict[str, object]]:
     """Return the drawing, and the positions of each side's marks for the page's script."""
     scales = Scales(summary.run.sides)
     blocks = _blocks(summary, scales, whole=True)
-    label = "Outcomes, latency and roles of both sides over time; the tables say the same in words"
+    label = "Outcomes, latency and roles of both sides over time; the tables contain the same data"
     axis = {"left": LEFT, "right": WIDTH - RIGHT, "span": scales.seconds}
     marks = [block.marks() for block in blocks]
     data = {"axis": axis, "seconds": scales.bar_seconds, "sides": marks}
     return _drawing([], blocks, label, id="figure"), data
 
 
-def _blocks(summary: Summary, scales: Scales, whole: bool) -> "list[Block]":
+def _blocks(summary: Summary, scales: Scales, whole: bool) -> list[Block]:
     """Return both sides, one below the other, with the same scales."""
     blocks: list[Block] = []
     top = 0.0
@@ -449,7 +452,7 @@ def _blocks(summary: Summary, scales: Scales, whole: bool) -> "list[Block]":
     return blocks
 
 
-def _drawing(parts: list[str], blocks: "Sequence[Block]", label: str, **attributes: str) -> Markup:
+def _drawing(parts: list[str], blocks: Sequence[Block], label: str, **attributes: str) -> Markup:
     parts += [svg.group(list(block.draw()), "side") for block in blocks]
     height = max((block.bottom for block in blocks), default=1)
     return svg.drawing(parts, WIDTH, height, label, **attributes)
@@ -555,7 +558,7 @@ class Block:
             yield svg.line(x, self.plots_top, x, self.plots_bottom + 4, "grid")
             yield svg.text(f"{second:g} s", x, self.plots_bottom + 17, "tick middle")
         if self.whole:
-            title = "time since the load began"
+            title = "time since the workload started"
             yield svg.text(title, WIDTH - RIGHT, self.plots_bottom + 31, "panel-title end")
 
     def _outcomes(self) -> Iterable[str]:
@@ -569,9 +572,9 @@ class Block:
             yield svg.text("no operation was measured", (LEFT + WIDTH) / 2, middle, "phase-text")
 
     def _latency(self) -> Iterable[str]:
-        title = "latency from the intended start, logarithmic"
+        title = "latency from the scheduled start, log scale"
         if self.frame.side.simulated_disks and not self.frame.side.latency_points:
-            title = "latency: on simulated disks, which compare with no others"
+            title = "latency not shown: simulated disks are not comparable with real ones"
         yield self._panel_title(title, self.latency.end)
         ticks = self.latency.ticks()
         yield from svg.levels(self.latency, ticks, LEFT, WIDTH - RIGHT, formats.setting_ms)

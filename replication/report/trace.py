@@ -110,7 +110,7 @@ class _Drawing:
             *self._labels(),
         ]  # fmt: skip
         height = max([self.bottom + 10, *(bottom + 4 for _, _, _, bottom in self.taken)])
-        label = self._plain(f"{trace.headline}. The steps below say the same in words.")
+        label = self._plain(f"{trace.headline}. The steps below describe the same trace.")
         width = max([self.width, *(right + 4 for _, _, right, _ in self.taken)])
         return svg.drawing(
             parts, width, height, label, class_=f"figure trace-picture {self.size.class_}",

@@ -20,7 +20,7 @@ from replication.backends.registry import LIKE
 from replication.protocol import Family
 from replication.report import formats, rows, timeline_chart
 from replication.report.configurations import terminal_head, terminal_heads
-from replication.report.model import Cell, Row, Table, missed_words, remarks
+from replication.report.model import Cell, Row, Table, remarks, verdict_phrase
 from replication.report.page import environment, short_markdown
 from replication.report.rows import Columns
 from replication.report.summary import summarize
@@ -210,7 +210,7 @@ def print_table(console: Console, found: Sequence[RunFindings], page: Path | Non
     if message := conclusion(found):
         console.print(Text(message))
     if page is not None:
-        console.print(Text(f"Page:  {page}"), soft_wrap=True)
+        console.print(Text(f"Report: {page}"), soft_wrap=True)
 
 
 def _range_below(cell: str, columns: int) -> str:
@@ -225,12 +225,12 @@ def conclusion(found: Sequence[RunFindings]) -> str:
     """Say how many expectations were met and, if a run did not pass, which one and why."""
     found, _ = split_controls(found)
     results = [result.verdict for run in found for result in run.expectations]
-    counted = f" ({results.count(Verdict.VALID)} of {len(results)})" if results else ""
     verdicts = [run.verdict for run in found]
     worst = found[verdicts.index(combine(verdicts))]
+    phrase = verdict_phrase(worst.verdict, results)
     if worst.verdict is Verdict.VALID:
-        return f"As expected{counted}." if results else ""
-    return f"{missed_words(verdicts)}{counted}: {variant(worst)}: {summarize(worst).shortfall}"
+        return f"{phrase}." if results else ""
+    return f"{phrase}: {variant(worst)}: {summarize(worst).shortfall}"
 
 
 def _span(found: Sequence[RunFindings]) -> str:
@@ -247,7 +247,11 @@ def _span(found: Sequence[RunFindings]) -> str:
             )
             label = metric.label[:1].upper() + metric.label[1:]
             same = ranked[0][0] == ranked[-1][0]
-            spread = f"{written(metric.path, ranked[0][0])} in all" if same else f"{low} to {high}"
+            spread = (
+                f"{written(metric.path, ranked[0][0])} in all variants"
+                if same
+                else f"{low} to {high}"
+            )
             sentences.append(f"{label}: {spread}.")
     return " ".join(sentences)
 

@@ -31,30 +31,30 @@ def _sentences(found: Pbs) -> Iterable[str]:
     reads = sum(bucket.reads for bucket in found.bins)
     if r + w > n:
         yield (
-            f"R={r} and W={w} of N={n} replicas overlap: by the model no read is ever stale while "
-            f"nothing fails. Of {formats.plural(reads, 'read')} then "
+            f"R={r} and W={w} of N={n} replicas overlap: the model predicts no stale reads "
+            f"without faults. Of {formats.plural(reads, 'read')} outside of faults, "
             f"{formats.count(sum(b.reads - b.fresh for b in found.bins))} missed the "
             "newest write."
         )
     else:
         yield (
             f"R={r} and W={w} of N={n} replicas need not overlap: a read may miss the newest write "
-            f"with probability {formats.share(1 - found.within_predicted[0])} if nobody waits, and "
-            "less the longer ago the write was."
+            f"with probability {formats.share(1 - found.within_predicted[0])} immediately after "
+            "it. The probability falls as the write propagates."
         )
     if r + w <= n and found.rmse is not None and found.rmse_by_chance is not None:
         yield (
-            f"Over {formats.plural(reads, 'read')} while nothing failed, prediction and "
+            f"Over {formats.plural(reads, 'read')} outside of faults, prediction and "
             f"measurement differ by {_points(found.rmse)} (root mean square over the rows with at "
-            f"least 30 reads); so few reads would differ by {_points(found.rmse_by_chance)} if the "
-            "prediction were true."
+            "least 30 reads); sampling noise alone would account for "
+            f"{_points(found.rmse_by_chance)}."
         )
     if found.drawn_from:
         delays = sum(found.drawn_from.values())
         yield (
-            f"Predicted by drawing from {formats.plural(delays, 'one-way delay')} of the run's own "
-            "messages. The model knows no read repair, no hints, no anti-entropy and no faults: "
-            "where those run, reads are fresher than predicted."
+            f"The prediction samples {formats.plural(delays, 'one-way delay')} of the run's own "
+            "messages. The model ignores faults, read repair, hinted handoff and anti-entropy; "
+            "with repair enabled, reads are fresher than predicted."
         )
     if found.note:
         yield f"No prediction: {found.note}."
@@ -68,14 +68,14 @@ def _tables(found: Pbs) -> Iterable[Table]:
     if found.bins:
         yield Table(
             title="Fresh reads by the time since the write was acknowledged",
-            columns=["since the write", "reads", "fresh, measured", "95 % of such samples",
+            columns=["since the write", "reads", "fresh, measured", "95 % confidence interval",
                      "fresh, predicted"],
             rows=[_bin_row(bucket) for bucket in found.bins],
         )  # fmt: skip
     if found.within_measured:
         yield Table(
             title="Reads within the last k versions",
-            columns=["k", "measured", "at least, by the closed form"],
+            columns=["k", "measured", "predicted lower bound"],
             rows=[
                 [str(k), formats.share(measured), formats.share(predicted)]
                 for k, (measured, predicted) in enumerate(
@@ -83,8 +83,8 @@ def _tables(found: Pbs) -> Iterable[Table]:
                 )
                 if k in (1, 2, 3, 5, 10)
             ],
-            note="The closed form supposes that a write never reaches more replicas than its "
-            "quorum; here every write is sent to all of them.",
+            note="The bound assumes that a write reaches only W replicas; here every write is "
+            "sent to all replicas.",
         )
 
 
@@ -120,7 +120,7 @@ def drawing(summary: Summary) -> str:
     pitch = TOP + HEIGHT + AXIS_HEIGHT
     curves = [_curve(*entry, number * pitch) for number, entry in enumerate(shown)]
     parts = [svg.group(list(curve), "side") for curve in curves]
-    label = "Share of fresh reads by the time since the write; the table has the numbers"
+    label = "Percentage of fresh reads by the time since the write; the table has the numbers"
     return svg.drawing(parts, WIDTH, len(shown) * pitch, label)
 
 
@@ -131,13 +131,13 @@ def _curve(title: str, pbs: Pbs, top: float) -> Iterable[str]:
     lows = [interval(bucket)[0] for bucket in bins] + [share for _, share in predicted]
     y = svg.Linear(max(min(lows) - 0.05, 0.0), 1.0, top + TOP + HEIGHT, top + TOP)
     x = svg.Linear(0.0, bins[-1].to_ms, LEFT, WIDTH - RIGHT)
-    yield svg.text(f"{title}: share of reads that are fresh", LEFT, top + 16, "side-title")
+    yield svg.text(f"{title}: percentage of fresh reads", LEFT, top + 16, "side-title")
     yield from svg.levels(y, y.ticks(4), LEFT, WIDTH - RIGHT, formats.share)
     for tick in x.ticks(8):
         yield svg.line(x.at(tick), y.end, x.at(tick), y.start + 4, "grid")
         label = formats.setting_ms(tick) if tick else "0"
         yield svg.text(label, x.at(tick), y.start + 17, "tick middle")
-    text = "time from the acknowledgement of the newest write to the begin of the read"
+    text = "time from the acknowledgement of the newest write to the start of the read"
     yield svg.text(text, WIDTH - RIGHT, y.start + 34, "panel-title end")
     if predicted:
         points = [f"{svg.number(_middle(x, bucket))} {svg.number(y.at(share))}"

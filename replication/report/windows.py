@@ -25,8 +25,8 @@ _ROWS = (
     ("Conflicts", "conflicts", True),
 )
 _NOTE = (
-    "A request counts in the window in which it was due. Late: blocked by the fault, and "
-    "acknowledged only after it had ended. Latencies describe successful requests only, late "
+    "A request counts in the window in which it was due. Late writes were blocked by the fault "
+    "and acknowledged only after it ended. Latencies describe successful requests only, late "
     "ones included. Conflicts are writes that became a sibling of an earlier one."
 )
 

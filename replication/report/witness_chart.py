@@ -51,7 +51,7 @@ def _bar(side: SideFindings, x: svg.Linear, bar: WitnessBar, y: float) -> Iterab
     yield svg.text(label, LEFT - 8, y + 12, "tick end" + (" proof" if bar.proof else ""))
     origin = side.load_start_ns
     served = f", served by {bar.node}" if bar.node else ""
-    until = "open to the end" if bar.open_end else formats.moment(bar.end_ns, origin)
+    until = "the end of the run" if bar.open_end else formats.moment(bar.end_ns, origin)
     title = (
         f"operation {bar.operation}: {bar.client} {bar.words}{served}, "
         f"{formats.moment(bar.start_ns, origin)} to {until}, {bar.outcome}"
@@ -99,9 +99,9 @@ def text_lines(side: SideFindings | None, picture: WitnessPicture) -> list[str]:
         node = f" {bar.node}" if bar.node else ""
         shown = formats.shortened(label, width)
         lines.append(f"{mark} {shown:{width}}  {''.join(line).rstrip()}{node}")
-    notes = ["* proves it"]
+    notes = ["* part of the proof"]
     if any(bar.point_ns is not None for bar in picture.bars):
-        notes.append("● when it may have taken effect, in an order of all but the last")
+        notes.append("● possible linearization point, ignoring the last operation")
     if picture.left_out:
         notes.append(picture.left_out)
     return lines + [f"  {'':{width}}  {note}" for note in notes]

@@ -1,4 +1,4 @@
-"""How numbers and foreign text are written."""
+"""Formatting of numbers and untrusted text."""
 
 import pytest
 from hypothesis import given
@@ -32,7 +32,7 @@ def test_a_duration_has_three_digits_and_the_unit_of_its_size(
     assert formats.duration_ns(nanoseconds) == text
 
 
-def test_a_setting_is_written_as_somebody_wrote_it() -> None:
+def test_a_configured_duration_is_formatted_without_padding() -> None:
     assert formats.setting_duration(30_000_000) == "30 ms"
     assert formats.setting_duration(1_500_000_000) == "1.5 s"
 
@@ -50,7 +50,7 @@ def test_a_setting_is_written_as_somebody_wrote_it() -> None:
         (0.0343, "3.43 %"),
     ],
 )
-def test_a_share_never_rounds_to_all_or_none(part: float | None, text: str) -> None:
+def test_a_percentage_never_rounds_to_0_or_100(part: float | None, text: str) -> None:
     assert formats.share(part) == text
 
 
@@ -67,7 +67,7 @@ def test_a_share_never_rounds_to_all_or_none(part: float | None, text: str) -> N
         (None, 5.0, ""),
     ],
 )
-def test_a_comparison_makes_no_ratio_with_zero_or_nothing(
+def test_a_comparison_has_no_ratio_with_zero_or_a_missing_value(
     base: float | None, other: float | None, words: str
 ) -> None:
     assert formats.comparison(base, other, "longer", "shorter") == words
@@ -81,7 +81,7 @@ def test_bytes_and_rates_keep_their_units() -> None:
 
 
 @given(st.text())
-def test_foreign_text_becomes_printable_and_encodable(text: str) -> None:
+def test_untrusted_text_becomes_printable_and_encodable(text: str) -> None:
     shown = formats.printable(text)
     assert shown.isprintable()
     shown.encode("utf-8")
@@ -89,13 +89,13 @@ def test_foreign_text_becomes_printable_and_encodable(text: str) -> None:
         assert shown == text
 
 
-def test_a_huge_key_is_shortened_and_its_length_told() -> None:
+def test_a_huge_key_is_truncated_with_its_length() -> None:
     shown = formats.readable("k" * 1024, "key")
     assert shown == "k" * formats.KEY_CHARACTERS_MAX + "… (1,024 characters)"
     assert len(formats.readable("v" * 1_000_000, "value")) < 80
 
 
-def test_an_unpromised_verdict_is_never_called_a_failure() -> None:
+def test_a_property_that_is_not_guaranteed_is_never_marked_as_failed() -> None:
     assert formats.verdict_mark(Verdict.VIOLATED) == "✘ FAIL"
     assert formats.verdict_mark(Verdict.VIOLATED, promised=False) == "○ violated"
 
@@ -109,7 +109,7 @@ def test_ticks_are_round_and_cover_the_range(value: float, about: int) -> None:
     assert 2 <= len(ticks) <= about * 3 + 2
 
 
-def test_scales_keep_what_is_outside_at_the_edge() -> None:
+def test_scales_clamp_values_outside_their_range() -> None:
     linear = svg.Linear(0.0, 10.0, 100.0, 200.0)
     assert [linear.at(value) for value in (-5, 0, 5, 99)] == [100, 100, 150, 200]
     logarithmic = svg.Log(0.1, 1000.0, 400.0, 0.0)

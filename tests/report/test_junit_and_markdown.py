@@ -1,4 +1,4 @@
-"""junit.xml and report.md as the systems that read them see them."""
+"""junit.xml and report.md as CI systems and GitHub parse them."""
 
 import re
 from xml.etree.ElementTree import Element, fromstring
@@ -17,12 +17,12 @@ def junit(run: RunFindings) -> Element:
 
 
 def cases(root: Element, side: str) -> dict[str, Element]:
-    suite = next(each for each in root if each.attrib["name"].endswith(f".{side}"))
+    suite = next(element for element in root if element.attrib["name"].endswith(f".{side}"))
     return {case.attrib["name"]: case for case in suite.findall("testcase")}
 
 
 def result(case: Element) -> str | None:
-    return next((each.tag for each in case if each.tag != "system-out"), None)
+    return next((element.tag for element in case if element.tag != "system-out"), None)
 
 
 def test_a_suite_per_side_and_a_case_per_check_and_expectation() -> None:
@@ -38,12 +38,12 @@ def test_a_suite_per_side_and_a_case_per_check_and_expectation() -> None:
 
 
 def test_violated_is_a_failure_with_its_witness() -> None:
-    found = cases(junit(sample.split_writers("lww")), "leaderless")
-    failure = found["Acknowledged writes kept"].find("failure")
+    actual = cases(junit(sample.split_writers("lww")), "leaderless")
+    failure = actual["Acknowledged writes kept"].find("failure")
     assert failure is not None
     assert "38 of 1,902" in failure.attrib["message"]
     assert "n1 acknowledged c1:401" in (failure.text or "")
-    assert result(found["expect[2]: durability is valid"]) == "failure"
+    assert result(actual["expect[2]: durability is valid"]) == "failure"
 
 
 def test_unknown_is_an_error_and_never_a_pass() -> None:
@@ -55,36 +55,36 @@ def test_unknown_is_an_error_and_never_a_pass() -> None:
     assert "the search ran out of memory" in "".join(case.itertext())
 
 
-def test_what_is_not_promised_is_skipped_with_what_was_found() -> None:
+def test_a_property_that_is_not_guaranteed_is_skipped_with_its_result() -> None:
     case = cases(junit(sample.leader_crash()), "leaderless")["Linearizable"]
     assert result(case) == "skipped"
     skipped = case.find("skipped")
     assert skipped is not None
-    assert "not promised by this side" in skipped.attrib["message"]
+    assert "not guaranteed by this side" in skipped.attrib["message"]
 
 
-def test_a_run_that_broke_is_an_error_although_nothing_was_judged() -> None:
+def test_an_interrupted_run_is_an_error_even_without_checks() -> None:
     root = junit(sample.nothing_measured())
     assert result(cases(root, "leader")["run completed"]) == "error"
     assert root.attrib["errors"] == "1"
 
 
 @pytest.mark.parametrize("build", [sample.leader_crash, sample.hostile, sample.nothing_measured])
-def test_the_counts_are_those_of_the_cases(build: object) -> None:
+def test_suite_counts_match_the_test_cases(build: object) -> None:
     root = junit(build())  # type: ignore[operator]
     for element, suites in [(root, list(root)), *((suite, [suite]) for suite in root)]:
-        found = [case for suite in suites for case in suite.findall("testcase")]
-        assert element.attrib["tests"] == str(len(found))
+        actual = [case for suite in suites for case in suite.findall("testcase")]
+        assert element.attrib["tests"] == str(len(actual))
         for attribute, tag in (
             ("failures", "failure"),
             ("errors", "error"),
             ("skipped", "skipped"),
         ):
-            assert element.attrib[attribute] == str(sum(result(case) == tag for case in found))
+            assert element.attrib[attribute] == str(sum(result(case) == tag for case in actual))
 
 
 def table_rows(text: str) -> list[list[list[str]]]:
-    """Return the tables of a Markdown text, as GitHub would cut them into cells."""
+    """Return the tables of a Markdown text, as GitHub would split them into cells."""
     tables: list[list[list[str]]] = [[]]
     for line in text.splitlines():
         if line.startswith("|"):
@@ -95,7 +95,7 @@ def table_rows(text: str) -> list[list[list[str]]]:
 
 
 @pytest.mark.parametrize("build", [sample.leader_crash, sample.hostile, sample.split_writers])
-def test_every_row_of_a_table_has_the_columns_of_its_head(build: object) -> None:
+def test_every_table_row_has_as_many_columns_as_its_header(build: object) -> None:
     tables = table_rows(markdown(summarize(build())))  # type: ignore[operator]
     assert len(tables) > 6
     for table in tables:
@@ -103,16 +103,16 @@ def test_every_row_of_a_table_has_the_columns_of_its_head(build: object) -> None
         assert set("".join(table[1]).replace(" ", "")) == {"-"}
 
 
-def test_markdown_obeys_no_markup_of_a_run() -> None:
+def test_markdown_escapes_markup_from_a_run() -> None:
     text = markdown(summarize(sample.hostile()))
     assert not re.search(r"(?<!\\)<(?!details>|summary>|/details>|/summary>)", text)
     assert "\\<script\\>" in text
     assert "\x1b" not in text
 
 
-def test_a_long_ledger_is_cut_and_says_so() -> None:
+def test_a_long_table_is_truncated_with_a_note() -> None:
     run = sample.split_writers()
-    ledger = run.sides["leaderless"].conflicts
-    ledger.conflicts = ledger.conflicts * 5  # 30 conflicts of 2 versions
+    report = run.sides["leaderless"].conflicts
+    report.conflicts = report.conflicts * 5  # 30 conflicts of 2 versions
     text = markdown(summarize(run))
-    assert f"{60 - ROWS_MAX} more rows are in the page." in text
+    assert f"{60 - ROWS_MAX} more rows are in report.html." in text

@@ -1,4 +1,4 @@
-"""results.db: rows, views, imports again and at the same time."""
+"""results.db: tables, views, and repeated and concurrent imports."""
 
 import sqlite3
 import threading
@@ -57,8 +57,8 @@ def path(tmp_path: Path) -> Path:
     return tmp_path / "results.db"
 
 
-def with_everything() -> RunFindings:
-    """A run in which whatever can happen on a side happened."""
+def run_with_all_records() -> RunFindings:
+    """Return a run that has a record of every kind."""
     run = sample.leader_crash()
     leader, leaderless = run.sides.values()
     origin_ns = leader.load_start_ns
@@ -82,7 +82,7 @@ def with_everything() -> RunFindings:
 
 
 def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) -> None:
-    results_db.import_run(path, RUN, with_everything())
+    results_db.import_run(path, RUN, run_with_all_records())
     results_db.import_run(path, "writers", sample.split_writers("lww"))
     results_db.import_run(path, "keys", diagrams_sample.conflicting_key())
     script = Script()
@@ -91,7 +91,7 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
     results_db.import_run(
         path,
         "windows",
-        replace(with_everything(), sides={"leader": analyse(script.history)}, expectations=[]),
+        replace(run_with_all_records(), sides={"leader": analyse(script.history)}, expectations=[]),
     )
     results_db.import_run(path, "quorums", diagrams_sample.partial_quorums())
     tables = names(path, "table")
@@ -103,20 +103,20 @@ def test_every_table_and_view_has_rows_and_each_belongs_to_a_side(path: Path) ->
         assert not query(path, f"SELECT {keys} FROM {table} EXCEPT SELECT {keys} FROM sides")
 
 
-def test_a_side_has_a_row_for_each_of_its_measures(path: Path) -> None:
-    results_db.import_run(path, RUN, with_everything())
+def test_a_side_has_a_row_for_each_of_its_metrics(path: Path) -> None:
+    results_db.import_run(path, RUN, run_with_all_records())
     rows = query(path, "SELECT * FROM measures WHERE run = ? AND side = 'leader'", RUN)
-    found = {row["name"]: row for row in rows}
-    assert found.keys() < {each.name for each in MEASURES}
-    outage = found["write-outage"]
+    result = {row["name"]: row for row in rows}
+    assert result.keys() < {metric.name for metric in MEASURES}
+    outage = result["write-outage"]
     assert (outage["value"], outage["unit"]) == (347, "ms")
     assert outage["label"] == "longest write outage"
-    assert (found["messages"]["value"], found["messages"]["unit"]) == (3.12, "number")
-    assert "gossip-nodes" not in found
+    assert (result["messages"]["value"], result["messages"]["unit"]) == (3.12, "number")
+    assert "gossip-nodes" not in result
 
 
-def test_two_leaders_leases_and_what_caught_up_have_tables(path: Path) -> None:
-    results_db.import_run(path, RUN, with_everything())
+def test_split_brains_leases_and_background_tasks_have_tables(path: Path) -> None:
+    results_db.import_run(path, RUN, run_with_all_records())
     (both,) = query(path, "SELECT * FROM split_brains")
     assert (both["old"], both["new"], both["lost"]) == ("n1", "n2", '["c1:4"]')
     assert both["end_ns"] - both["start_ns"] == 2_000_000
@@ -133,7 +133,7 @@ def test_two_leaders_leases_and_what_caught_up_have_tables(path: Path) -> None:
     assert handoff["before_p99_ms"] == 4.0
 
 
-def test_what_a_record_lists_is_joined_by_its_first_column(path: Path) -> None:
+def test_a_nested_list_joins_on_the_first_column_of_its_parent(path: Path) -> None:
     results_db.import_run(path, RUN, sample.leader_crash())
     steps = query(
         path,
@@ -157,25 +157,25 @@ def test_a_database_of_an_older_schema_keeps_its_tables_under_other_names(path: 
                PRAGMA user_version = 5;"""
         )
     assert results_db.verdicts(path) == {}
-    results_db.import_run(path, RUN, with_everything())
+    results_db.import_run(path, RUN, run_with_all_records())
     assert query(path, "PRAGMA user_version")[0][0] == SCHEMA_VERSION
     assert results_db.verdicts(path) == {RUN: "valid"}
     assert [*query(path, "SELECT * FROM runs_of_schema_5")[0]] == ["old", "violated"]
     assert len(query(path, "SELECT * FROM mine")) == 2
 
 
-def test_a_field_that_came_later_gets_its_column(path: Path) -> None:
+def test_a_new_field_adds_a_column(path: Path) -> None:
     with closing(sqlite3.connect(path)) as connection:
         connection.execute("CREATE TABLE handoffs (run TEXT, side TEXT, lost_meaning TEXT)")
         connection.execute("INSERT INTO handoffs VALUES ('other', 'leaderless', 'kept')")
         connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION}")
         connection.commit()
-    results_db.import_run(path, RUN, with_everything())
+    results_db.import_run(path, RUN, run_with_all_records())
     rows = query(path, "SELECT hints, lost_meaning FROM handoffs ORDER BY hints")
     assert [tuple(row) for row in rows] == [(None, "kept"), (30, None)]
 
 
-def test_the_failover_view_splits_the_gap(path: Path) -> None:
+def test_the_failover_view_has_a_column_for_each_step(path: Path) -> None:
     results_db.import_run(path, RUN, sample.leader_crash())
     leader, leaderless = query(path, "SELECT * FROM failover_report ORDER BY side")
     assert leader["started"] == "2026-11-23 21:55:03"
@@ -186,7 +186,7 @@ def test_the_failover_view_splits_the_gap(path: Path) -> None:
     assert leaderless["failover_write_outage_ms"] == 9
 
 
-def test_the_prediction_stands_beside_what_was_measured(path: Path) -> None:
+def test_the_prediction_is_stored_with_the_measurement(path: Path) -> None:
     results_db.import_run(path, RUN, diagrams_sample.leader_crash())
     leader, leaderless = query(path, "SELECT * FROM failover_report ORDER BY side")
     assert leader["predicted_detection_ms"] == 335
@@ -219,7 +219,7 @@ def test_importing_again_changes_nothing(path: Path) -> None:
     assert dump(path) == before
 
 
-def test_importing_again_replaces_what_has_gone(path: Path) -> None:
+def test_importing_again_removes_obsolete_rows(path: Path) -> None:
     results_db.import_run(path, RUN, sample.split_writers("lww"))
     assert query(path, "SELECT * FROM conflicts_vanished")
     results_db.import_run(path, RUN, sample.leader_crash())
@@ -227,7 +227,7 @@ def test_importing_again_replaces_what_has_gone(path: Path) -> None:
     assert results_db.verdicts(path) == {RUN: "valid"}
 
 
-def test_runs_that_end_at_the_same_time_are_all_kept(path: Path) -> None:
+def test_concurrent_imports_are_all_kept(path: Path) -> None:
     run = sample.nothing_measured()
     ready = threading.Barrier(6)
     failures: list[BaseException] = []
@@ -263,19 +263,19 @@ def test_an_import_that_fails_leaves_the_old_rows(
 def test_a_database_of_a_newer_version_is_left_alone(path: Path) -> None:
     with closing(sqlite3.connect(path)) as connection:
         connection.execute(f"PRAGMA user_version = {SCHEMA_VERSION + 1}")
-    with pytest.raises(ConfigError, match=r"upgrade, or move the file away"):
+    with pytest.raises(ConfigError, match=r"upgrade, or move the file elsewhere"):
         results_db.import_run(path, RUN, sample.nothing_measured())
     assert query(path, "SELECT * FROM sqlite_master") == []
 
 
-def test_a_file_that_is_no_database_is_refused_in_one_line(path: Path) -> None:
+def test_a_file_that_is_not_a_database_is_rejected_in_one_line(path: Path) -> None:
     path.write_bytes(b"not a database, and longer than a page header would be" * 50)
     with pytest.raises(ConfigError, match=r"results\.db: .*not a database"):
         results_db.import_run(path, RUN, sample.nothing_measured())
     assert results_db.verdicts(path) == {}
 
 
-def test_a_damaged_file_is_put_aside_and_a_new_one_begun(path: Path) -> None:
+def test_a_corrupt_file_is_renamed_and_replaced(path: Path) -> None:
     results_db.import_run(path, "old", sample.leader_crash())
     with closing(sqlite3.connect(path)) as connection:
         connection.execute("PRAGMA wal_checkpoint(TRUNCATE)")

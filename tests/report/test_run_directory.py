@@ -1,4 +1,4 @@
-"""The folders of runs: names, the link to the latest, finding, writing and reading back."""
+"""Run directories: names, the ``latest`` symlink, lookup, writing and reading."""
 
 import json
 import threading
@@ -33,23 +33,23 @@ def test_a_scenario_name_cannot_leave_the_folder(tmp_path: Path) -> None:
 
 
 def test_runs_of_the_same_second_never_share_a_folder(tmp_path: Path) -> None:
-    found: list[Path] = []
+    result: list[Path] = []
     ready = threading.Barrier(8)
 
     def start() -> None:
         ready.wait()
-        found.append(create(tmp_path, "steady", 1, STARTED_NS))
+        result.append(create(tmp_path, "steady", 1, STARTED_NS))
 
     threads = [threading.Thread(target=start) for _ in range(8)]
     for thread in threads:
         thread.start()
     for thread in threads:
         thread.join()
-    assert len(set(found)) == 8
+    assert len(set(result)) == 8
     # All are listed as runs of this scenario and seed, and nothing else is left behind.
     assert {(entry.scenario, entry.seed) for entry in list_runs(tmp_path)} == {("steady", 1)}
     assert len(list(tmp_path.iterdir())) == 9
-    assert (tmp_path / "latest").resolve() in found
+    assert (tmp_path / "latest").resolve() in result
 
 
 def test_latest_points_to_the_newest_and_survives_a_move(tmp_path: Path) -> None:
@@ -64,7 +64,7 @@ def test_latest_points_to_the_newest_and_survives_a_move(tmp_path: Path) -> None
 def test_a_folder_called_latest_is_not_destroyed(tmp_path: Path) -> None:
     (tmp_path / "latest").mkdir()
     (tmp_path / "latest" / "precious").touch()
-    with pytest.raises(ConfigError, match="cannot become a link"):
+    with pytest.raises(ConfigError, match="cannot create the symlink"):
         create(tmp_path, "steady", 1, STARTED_NS)
     assert (tmp_path / "latest" / "precious").exists()
     assert [path.name for path in tmp_path.iterdir()] == ["latest"]
@@ -92,19 +92,19 @@ def test_a_verdict_is_known_without_the_database(tmp_path: Path) -> None:
     assert [entry.verdict for entry in list_runs(tmp_path)] == ["unfinished"]
 
 
-def test_an_advice_of_an_earlier_release_is_finished_when_it_has_its_page(tmp_path: Path) -> None:
+def test_a_decide_run_of_an_earlier_release_is_finished_if_it_has_a_report(tmp_path: Path) -> None:
     folder = create(tmp_path, "decide", 1, STARTED_NS)
     assert [entry.verdict for entry in list_runs(tmp_path)] == ["unfinished"]
     run_directory.write_page(folder, "<html>")
     assert [entry.verdict for entry in list_runs(tmp_path)] == ["valid"]
 
 
-def test_the_second_run_of_a_second_is_the_newer_one(tmp_path: Path) -> None:
-    made = [create(tmp_path, "steady", 1, STARTED_NS).name for _ in range(11)]
-    assert names(tmp_path) == made[::-1]
+def test_runs_within_one_second_are_ordered_by_suffix(tmp_path: Path) -> None:
+    created = [create(tmp_path, "steady", 1, STARTED_NS).name for _ in range(11)]
+    assert names(tmp_path) == created[::-1]
 
 
-def test_a_run_is_found_by_name_beginning_scenario_or_path(
+def test_a_run_is_found_by_name_prefix_scenario_or_path(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     crash = create(tmp_path, "leader-crash", 7, STARTED_NS)
@@ -112,7 +112,7 @@ def test_a_run_is_found_by_name_beginning_scenario_or_path(
     steady = create(tmp_path, "steady", 1, STARTED_NS + SECOND_NS)
     assert find_run(tmp_path, crash.name) == crash
     assert find_run(tmp_path, "20261123T215503Z") == crash
-    assert find_run(tmp_path, old.name) == old  # also the beginning of the other's name
+    assert find_run(tmp_path, old.name) == old  # also a prefix of the other's name
     assert find_run(tmp_path, "steady") == steady
     assert find_run(tmp_path / "nowhere", str(crash)) == crash.resolve()
     monkeypatch.chdir(tmp_path)
@@ -124,7 +124,7 @@ def test_an_unknown_run_gets_suggestions(tmp_path: Path) -> None:
     create(tmp_path, "steady", 1, STARTED_NS)
     with pytest.raises(ConfigError, match=f"no run 'crash'; did you mean {crash.name}"):
         find_run(tmp_path, "crash")
-    with pytest.raises(ConfigError, match=r"beginning of several runs: .*steady.*leader-crash"):
+    with pytest.raises(ConfigError, match=r"ambiguous; it matches the runs .*steady.*leader-crash"):
         find_run(tmp_path, "2026")
     with pytest.raises(ConfigError, match="there are no runs in"):
         find_run(tmp_path / "nowhere", "latest")
@@ -160,7 +160,7 @@ def test_a_hostile_run_can_be_written(tmp_path: Path) -> None:
     assert again.sides["leaderless"].conflicts.vanished[0].key == sample.HOSTILE
 
 
-def test_findings_that_cannot_be_read_are_named(tmp_path: Path) -> None:
+def test_unreadable_findings_raise_an_error_with_the_path(tmp_path: Path) -> None:
     folder = create(tmp_path, "steady", 1, STARTED_NS)
     with pytest.raises(ConfigError, match="did not finish"):
         run_directory.read_findings(folder)
@@ -175,17 +175,17 @@ def test_findings_that_cannot_be_read_are_named(tmp_path: Path) -> None:
         run_directory.read_findings(folder)
 
 
-def test_a_database_that_takes_no_row_costs_no_answer(
+def test_a_failed_database_import_still_writes_the_report(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    (tmp_path / "results.db").write_bytes(b"somebody's own notes, in a file of that name" * 200)
+    (tmp_path / "results.db").write_bytes(b"unrelated user notes, in a file of that name" * 200)
     folder = create(tmp_path, "x", 1, STARTED_NS)
     page = run_directory.write_reports(folder, sample.leader_crash())
     assert page.is_file()
-    assert "results.db lacks this run" in caplog.text
+    assert f"could not add this run to {tmp_path / 'results.db'}" in caplog.text
 
 
-def test_a_folder_that_takes_no_run_is_refused_before_the_work(tmp_path: Path) -> None:
+def test_an_unusable_output_directory_is_rejected_before_the_run(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     with pytest.raises(NotADirectoryError, match=str(tmp_path / "file" / "runs")):
         run_directory.want_room(tmp_path / "file" / "runs")

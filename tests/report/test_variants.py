@@ -1,4 +1,4 @@
-"""The table of all variants: a column for each run of a side, one for a side that all share."""
+"""The comparison of variants: a column per varied side, and one for the shared side."""
 
 import csv
 import io
@@ -25,11 +25,11 @@ from tests.support.findings_sample import leader_crash as sample
 
 @pytest.mark.parametrize("varied", list(Family))
 def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> None:
-    first = replace(sample(), name="story:one")
+    first = replace(sample(), name="demo:one")
     second = replace(
-        sample(), name="story:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
+        sample(), name="demo:two", sides={varied.value: sample().sides[varied]}, answer="So it is."
     )
-    shared = next(each.value for each in Family if each is not varied)
+    shared = next(family.value for family in Family if family is not varied)
     heads = list(variants.columns([first, second]))
     assert [head.partition(",")[0] for head in heads] == ["one", "two", shared]
     text = variants.markdown_table([first, second])
@@ -38,16 +38,16 @@ def test_every_variant_has_a_column_and_the_shared_side_one(varied: Family) -> N
 
 
 def test_several_systems_are_answered_in_one_sentence() -> None:
-    form = "Nobody could write [for {write-outage} with {system}]."
+    form = "No writes [for {write-outage} with {system}]."
     runs = []
     for system in ("redis", "etcd"):
-        run = replace(sample(), name=f"story:leader={system}", answer_form=form)
+        run = replace(sample(), name=f"demo:leader={system}", answer_form=form)
         run.sides["leader"].title = system
         runs.append(run)
     del runs[1].sides["leaderless"]  # it ran once for both
-    said = "Nobody could write for 347 ms with redis, for 347 ms with etcd, for 9.00 ms with Dynamo"
-    ((name, words),) = variants.answers(runs)
-    assert (name, words.startswith(said)) == ("", True), words
+    headline = "No writes for 347 ms with redis, for 347 ms with etcd, for 9.00 ms with Dynamo"
+    ((name, phrase),) = variants.answers(runs)
+    assert (name, phrase.startswith(headline)) == ("", True), phrase
 
 
 def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
@@ -55,7 +55,7 @@ def test_a_single_run_is_as_short_in_markdown_as_in_a_terminal() -> None:
     lines = variants.markdown_table([run]).splitlines()
     assert lines[:3] == [f"## {run.question}", "", r"**It \| is \*so\*.**"]
     assert "| Longest write outage | 347 ms | 9.00 ms |" in lines
-    assert lines[-1] == f"Again: `{run.again}`"
+    assert lines[-1] == f"Reproduce: `{run.again}`"
     assert len(lines) < 20
 
 
@@ -69,25 +69,27 @@ def test_csv_has_a_row_for_each_side_and_no_formula() -> None:
     assert {*rows[0]} >= {measure.name for measure in MEASURES}
 
 
-def test_the_picture_of_a_run_is_a_file_of_its_own(tmp_path: Path) -> None:
+def test_the_overview_chart_can_be_exported_as_svg(tmp_path: Path) -> None:
     for scenario in ("one", "two"):
         folder = create(tmp_path, scenario, 7, 0)
         write_reports(folder, replace(sample(), name=scenario, folder=str(folder)))
     file = tmp_path / "picture.svg"
-    words = ["report", "one", "--out", str(tmp_path), "--svg", str(file)]
-    result = CliRunner().invoke(main, words)
+    phrase = ["report", "one", "--out", str(tmp_path), "--svg", str(file)]
+    result = CliRunner().invoke(main, phrase)
     assert result.exit_code == 0, result.output
     picture = fromstring(file.read_text(encoding="utf-8"))
     assert picture.tag == "{http://www.w3.org/2000/svg}svg"
     texts = [*picture.itertext()]
     assert "1. kill the leader (n3)" in texts
-    assert any(".figure text { fill:" in text for text in texts), "it brings its colours"
+    assert any(".figure text { fill:" in text for text in texts), "the style sheet is embedded"
 
 
-def printed(width: int, count: int) -> list[str]:
+def printed_lines(width: int, count: int) -> list[str]:
     runs = [
-        replace(sample(), name=f"story:v{each}", measures=["write-outage"], answer=f"It is {each}.")
-        for each in range(count)
+        replace(
+            sample(), name=f"demo:v{index}", measures=["write-outage"], answer=f"It is {index}."
+        )
+        for index in range(count)
     ]
     stream = io.StringIO()
     variants.print_table(Console(file=stream, width=width), runs)
@@ -96,22 +98,22 @@ def printed(width: int, count: int) -> list[str]:
     return [line.strip() for line in lines]
 
 
-def test_variants_stand_side_by_side_where_they_fit() -> None:
-    assert any(line.startswith("Longest write outage  ") for line in printed(160, 3))
+def test_variants_are_columns_if_they_fit() -> None:
+    assert any(line.startswith("Longest write outage  ") for line in printed_lines(160, 3))
 
 
 def test_variants_that_do_not_fit_side_by_side_are_rows_under_their_answers() -> None:
-    lines = printed(60, 3)
+    lines = printed_lines(60, 3)
     assert lines[:3] == ["v0  It is 0.", "v1  It is 1.", "v2  It is 2."]
     assert [line[:2] for line in lines if "," in line[:3]] == ["v0", "v0", "v1", "v1", "v2", "v2"]
 
 
 def test_too_many_variants_have_one_answer() -> None:
-    assert printed(60, 6)[0].startswith("Longest write outage: 9.00 ms (v0, ")
+    assert printed_lines(60, 6)[0].startswith("Longest write outage: 9.00 ms (v0, ")
 
 
-def test_the_rows_of_the_question_come_first() -> None:
-    runs = [replace(sample(), name=f"story:{each}", measures=["cpu"]) for each in ("one", "two")]
+def test_the_metrics_of_the_scenario_come_first() -> None:
+    runs = [replace(sample(), name=f"demo:{name}", measures=["cpu"]) for name in ("one", "two")]
     labels = [row.label for row in variants.table(runs)]
     assert labels[0] == "CPU time of all nodes per operation sent"
     assert "Stale reads" in labels
@@ -119,26 +121,26 @@ def test_the_rows_of_the_question_come_first() -> None:
 
 
 def test_columns_whose_machine_was_too_busy_are_marked() -> None:
-    runs = [replace(sample(), name=f"story:{each}") for each in ("one", "two")]
+    runs = [replace(sample(), name=f"demo:{name}") for name in ("one", "two")]
     runs[1].sides["leader"].machine = MachineReport(driver_waited_share=0.9)
     row = variants.table(runs)[0]
     assert (row.label, [*row.cells.values()]) == ("Machine too busy", [Cell("1 of 1 run")])
 
 
-def test_a_variant_that_is_no_pass_is_named_with_its_reason() -> None:
-    runs = [replace(sample(), name=f"story:{each}", expectations=[]) for each in ("one", "two")]
+def test_a_variant_that_did_not_pass_is_named_with_its_reason() -> None:
+    runs = [replace(sample(), name=f"demo:{name}", expectations=[]) for name in ("one", "two")]
     for run in runs:
         run.verdict = Verdict.VALID
     assert variants.conclusion(runs) == ""
     runs[1].verdict = runs[1].sides["leaderless"].verdict = Verdict.UNKNOWN
     for finding in runs[1].sides["leaderless"].findings.values():
         finding.promised = False
-    said = variants.conclusion(runs)
-    assert said.startswith("Not all could be judged: two: ")
-    assert "promises nothing that could be judged" in said
+    headline = variants.conclusion(runs)
+    assert headline.startswith("Inconclusive: two: ")
+    assert "makes no guarantees that can be checked" in headline
 
 
-def test_a_measure_has_its_unit() -> None:
+def test_a_metric_is_formatted_with_its_unit() -> None:
     assert written("availability.writes.longest_outage_ns", 312_000_000) == "312 ms"
     assert written("handoffs.0.during.p90_ms", 228.384) == "228 ms"
     assert written("handoffs.0.refused_count", 223) == "223"

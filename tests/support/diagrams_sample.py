@@ -1,4 +1,4 @@
-"""Large pictures for tests of the report: a failover, and a conflicting key."""
+"""Sample diagram data for report tests: a failover, and a conflicting key."""
 
 from dataclasses import replace
 
@@ -24,8 +24,8 @@ from tests.support.findings_sample import FAULT_AT, MS
 def operation(
     client: str, start_ms: float, end_ms: float, outcome: str = "ok", **changes: object
 ) -> OperationMark:
-    """Return an operation of the picture; times count from the fault."""
-    made = OperationMark(
+    """Return an operation of the diagram; times are relative to the fault."""
+    created = OperationMark(
         client=client,
         kind="put",
         outcome=outcome,
@@ -37,17 +37,17 @@ def operation(
         redirects=0,
         words=f"{client}: put k7 by n1: {outcome}",
     )
-    return replace(made, **changes)  # type: ignore[arg-type]
+    return replace(created, **changes)  # type: ignore[arg-type]
 
 
 def mark(kind: str, node: str, at_ms: float, **changes: object) -> NodeMark:
-    """Return what a node told ``at_ms`` after the fault."""
-    made = NodeMark(FAULT_AT + round(at_ms * MS), node, kind, f"{kind} in words")
-    return replace(made, **changes)  # type: ignore[arg-type]
+    """Return a node event ``at_ms`` after the fault."""
+    created = NodeMark(FAULT_AT + round(at_ms * MS), node, kind, f"{kind} description")
+    return replace(created, **changes)  # type: ignore[arg-type]
 
 
 def leader_crash(words: str = "put k7 by n1") -> RunFindings:
-    """Return the leader crash with its picture on the leader's side, and with a split brain."""
+    """Return the leader crash with a failover diagram on the leader side, and a split brain."""
     run = sample.leader_crash()
     side = run.sides["leader"]
     failover = side.failovers[0]
@@ -64,7 +64,7 @@ def leader_crash(words: str = "put k7 by n1") -> RunFindings:
             mark("granted", "n2", 184, sender="n1", sent_ns=FAULT_AT + 180 * MS, words=words),
             mark("refused", "n4", 185, sender="n1", sent_ns=FAULT_AT + 180 * MS),
             mark("leads", "n1", 198),
-            mark("told by nobody yet", "n5", 300),
+            mark("unknown-kind", "n5", 300),
         ],
         operations=[
             operation("c1", -20, 347, attempts=2, redirects=1, turned_ns=FAULT_AT + 340 * MS),
@@ -86,25 +86,25 @@ def leader_crash(words: str = "put k7 by n1") -> RunFindings:
 
 
 def conflicting_key(value: str = "v1") -> RunFindings:
-    """Return the split writers with a picture of their worst key, pairs, and repairs."""
+    """Return the split writers with a diagram of the most affected key, pairs, and repairs."""
     run = sample.split_writers()
     side = run.sides["leaderless"]
     side.convergence.converged_ns = side.heal_ns
     side.convergence.watched = [(FAULT_AT, 4), (FAULT_AT + 100 * MS, 9), (side.heal_ns, 0)]
     first, second = (
-        PairedWrite(each, "n1", FAULT_AT, FAULT_AT + 5 * MS, "ok", ["c0:1"] * 9)
-        for each in ("c1:1", "c2:1")
+        PairedWrite(write_id, "n1", FAULT_AT, FAULT_AT + 5 * MS, "ok", ["c0:1"] * 9)
+        for write_id in ("c1:1", "c2:1")
     )
-    ledger = side.conflicts
-    ledger.pair_count, ledger.pairs = 4_321, [ConcurrentPair("k7", first, second, None, "siblings")]
-    ledger.worst_keys = [ConflictingKey("k7", pairs=3, stale_reads=2, differs=True)]
-    ledger.open_sets = [(FAULT_AT, 0), (FAULT_AT + 50 * MS, 3)]
-    ledger.repairs = {"hints_stored": 5, "hints_delivered": 4, "hints_expired": 1}
-    ledger.vanished_count, ledger.vanished_by_cause = 2, {"clock skew": 2}
-    ledger.space_time = SpaceTime(
+    report = side.conflicts
+    report.pair_count, report.pairs = 4_321, [ConcurrentPair("k7", first, second, None, "siblings")]
+    report.worst_keys = [ConflictingKey("k7", pairs=3, stale_reads=2, differs=True)]
+    report.open_sets = [(FAULT_AT, 0), (FAULT_AT + 50 * MS, 3)]
+    report.repairs = {"hints_stored": 5, "hints_delivered": 4, "hints_expired": 1}
+    report.vanished_count, report.vanished_by_cause = 2, {"clock skew": 2}
+    report.space_time = SpaceTime(
         "k7",
         FAULT_AT + 90 * MS,
-        "c1 read a replaced version here",
+        "c1 made a stale read here",
         {"c1:1": f"c1:1 (put '{value}'), dot n1:1", "c2:1": "c2:1 (put 'v2')"},
         [mark("siblings", "n2", 30, versions=["c1:1", "c2:1"])],
         [

@@ -1,4 +1,4 @@
-"""Findings as a run leaves them, made up from a seed: for tests of the report and to look at it."""
+"""Synthetic findings, generated from a seed, for testing and previewing reports."""
 
 from collections.abc import Callable
 from dataclasses import replace
@@ -47,13 +47,13 @@ Respond = Callable[[Random, int, str], tuple[str, float]]  # (at, kind) -> (outc
 def points(seed: int, respond: Respond) -> list[LatencyPoint]:
     """Return one point per operation of an open loop, as ``respond`` answers it."""
     rng = Random(seed)
-    found = []
+    result = []
     for index in range(12 * RATE_PER_S):
         at_ns = LOAD_START + index * S // RATE_PER_S
         kind = rng.choices(["get", "put", "delete"], [50, 45, 5])[0]
         outcome, latency_ms = respond(rng, at_ns, kind)
-        found.append(LatencyPoint(at_ns, latency_ms, outcome, kind, index))
-    return found
+        result.append(LatencyPoint(at_ns, latency_ms, outcome, kind, index))
+    return result
 
 
 def availability(name: str, chosen: list[LatencyPoint]) -> Availability:
@@ -98,7 +98,7 @@ def kill_record(words: str) -> FaultRecord:
 
 
 def crash_of_a_leader(rng: Random, at_ns: int, kind: str) -> tuple[str, float]:
-    """Nobody is served until the new leader is there; then the backlog is."""
+    """Block all requests until the new leader is elected, then serve the backlog."""
     base = rng.lognormvariate(0.9 if kind == "get" else 1.35, 0.35)
     back_ns = FAULT_AT + 347 * MS
     if FAULT_AT - 6 * MS <= at_ns < FAULT_AT and kind != "get":
@@ -185,7 +185,7 @@ DYNAMO_SETTINGS = {
 
 
 def finding(check: str, title: str, summary: str, **changes: object) -> Finding:
-    """Return a check that judged everything and found nothing wrong."""
+    """Return the finding of a check that passed with full coverage."""
     coverage = Coverage(
         judged=3740,
         by_outcome={"ok": 3698, "fail": 21, "unknown": 21},
@@ -198,7 +198,7 @@ def finding(check: str, title: str, summary: str, **changes: object) -> Finding:
 
 
 def good_findings(*, linearizable: Finding | None = None) -> dict[str, Finding]:
-    found = [
+    result = [
         linearizable
         or finding("linearizability", "Linearizable", "One order explains all 3,740 operations."),
         finding("durability", "Acknowledged writes kept", "All 1,849 acknowledged writes read."),
@@ -208,11 +208,11 @@ def good_findings(*, linearizable: Finding | None = None) -> dict[str, Finding]:
             "All 200 keys are equal on their replicas.",
         ),
     ]
-    return {each.check: each for each in found}
+    return {item.check: item for item in result}
 
 
 def stale_read() -> Finding:
-    """What a quorum store may do: no promise broken."""
+    """Return a linearizability violation of a store that does not guarantee linearizability."""
     return finding(
         "linearizability",
         "Linearizable",
@@ -274,7 +274,7 @@ def crash_failover(leader: bool) -> Failover:
 
 def leader_roles() -> list[RolePeriod]:
     back = FAULT_AT + 200 * MS
-    found = [
+    result = [
         RolePeriod("n3", 300 * MS, FAULT_AT, "leader", 3),
         RolePeriod("n3", FAULT_AT, HEALED_AT + 240 * MS, "down"),
         RolePeriod("n3", HEALED_AT + 240 * MS, SETTLE_END, "follower", 4),
@@ -283,15 +283,15 @@ def leader_roles() -> list[RolePeriod]:
         RolePeriod("n1", back, SETTLE_END, "leader", 4),
     ]
     for node in ("n2", "n4", "n5"):
-        found.append(RolePeriod(node, 200 * MS, back, "follower", 3))
-        found.append(RolePeriod(node, back, SETTLE_END, "follower", 4))
-    return found
+        result.append(RolePeriod(node, 200 * MS, back, "follower", 3))
+        result.append(RolePeriod(node, back, SETTLE_END, "follower", 4))
+    return result
 
 
 def replica_roles() -> list[RolePeriod]:
-    found = [RolePeriod(node, 200 * MS, SETTLE_END, "replica") for node in NODES if node != "n3"]
+    result = [RolePeriod(node, 200 * MS, SETTLE_END, "replica") for node in NODES if node != "n3"]
     return [
-        *found,
+        *result,
         RolePeriod("n3", 200 * MS, FAULT_AT, "replica"),
         RolePeriod("n3", FAULT_AT, HEALED_AT + 230 * MS, "down"),
         RolePeriod("n3", HEALED_AT + 230 * MS, SETTLE_END, "replica"),
@@ -299,7 +299,7 @@ def replica_roles() -> list[RolePeriod]:
 
 
 def leader_crash() -> RunFindings:
-    """A run that went as it should: 4,080 operations a side, the leader killed at 4 s."""
+    """Return a passing run with 4,080 operations per side and the leader killed at 4 s."""
     leader = side(
         "leader",
         points(7, crash_of_a_leader),
@@ -324,13 +324,13 @@ def leader_crash() -> RunFindings:
         ),
         convergence=ConvergenceReport(HEALED_AT, HEALED_AT + 1_940 * MS, 1_940 * MS, 200, 58),
     )
-    for each, outage in ((leader, 347), (leaderless, 9)):
-        for group in each.availability.values():
+    for side_findings, outage in ((leader, 347), (leaderless, 9)):
+        for group in side_findings.availability.values():
             group.longest_outage_ns = outage * MS
     return run(
         "leader-crash",
         "Leader crash",
-        "How long does nobody get an answer when the node that leads dies?",
+        "How long is the cluster unavailable when the leader crashes?",
         {"leader": leader, "leaderless": leaderless},
         [
             ("leader", "linearizability is valid", Verdict.VALID, "valid"),
@@ -349,9 +349,9 @@ def run(
     expected: list[tuple[str, str, Verdict, str]],
 ) -> RunFindings:
     results = [
-        ExpectationResult(f"expect[{number}]", *each) for number, each in enumerate(expected, 1)
+        ExpectationResult(f"expect[{number}]", *item) for number, item in enumerate(expected, 1)
     ]
-    verdicts = [each.verdict for each in results]
+    verdicts = [item.verdict for item in results]
     return RunFindings(
         name=name,
         title=title,
@@ -409,7 +409,7 @@ def with_groups(found: SideFindings, left: float, right: float) -> SideFindings:
 
 
 def split_writers(versions: str = "dvv") -> RunFindings:
-    """A partition with clients on both sides; under ``lww`` writes vanish."""
+    """A partition with clients on both sides; with ``lww`` writes are lost."""
     leader = side(
         "leader",
         points(11, minority_refused),
@@ -419,7 +419,7 @@ def split_writers(versions: str = "dvv") -> RunFindings:
         roles=[
             RolePeriod("n3", 0, FAULT_AT + 310 * MS, "leader", 3),
             RolePeriod("n3", FAULT_AT + 310 * MS, SETTLE_END, "follower", 4),
-            *[each for each in leader_roles() if each.node != "n3"],
+            *[period for period in leader_roles() if period.node != "n3"],
         ],
     )
     loses = versions == "lww"
@@ -516,7 +516,7 @@ def lost_writes() -> Finding:
     return finding(
         "durability",
         "Acknowledged writes kept",
-        "38 of 1,902 acknowledged writes can be read nowhere and nobody overwrote them knowingly.",
+        "38 of 1,902 acknowledged writes are missing, and no later writer had read them.",
         verdict=Verdict.VIOLATED,
         violations=38,
         witnesses=[
@@ -535,33 +535,33 @@ HOSTILE = "<script>alert(1)</script>&\"'\x1b[31m|`\u202e\ud800\x00"
 
 
 def hostile() -> RunFindings:
-    """A run in which every text that a scenario, client or node can choose is an attack."""
-    found = split_writers("lww")
-    found.name, found.title, found.question = HOSTILE, HOSTILE, HOSTILE
-    for each in found.sides.values():
-        each.title = each.promise = HOSTILE
-        each.problems = [HOSTILE]
-        each.settings = {HOSTILE: HOSTILE}
-        each.faults[0].words = HOSTILE
-        each.faults[0].evidence = [HOSTILE]
-        each.roles[0].role = HOSTILE
-        each.latency_points[0].kind = HOSTILE
-        each.convergence.differing_at_end = [HOSTILE, "k" * 1024]
-        for conflict in each.conflicts.conflicts:
+    """A run in which every text that a scenario, client or node can choose contains markup."""
+    result = split_writers("lww")
+    result.name, result.title, result.question = HOSTILE, HOSTILE, HOSTILE
+    for side_findings in result.sides.values():
+        side_findings.title = side_findings.promise = HOSTILE
+        side_findings.problems = [HOSTILE]
+        side_findings.settings = {HOSTILE: HOSTILE}
+        side_findings.faults[0].words = HOSTILE
+        side_findings.faults[0].evidence = [HOSTILE]
+        side_findings.roles[0].role = HOSTILE
+        side_findings.latency_points[0].kind = HOSTILE
+        side_findings.convergence.differing_at_end = [HOSTILE, "k" * 1024]
+        for conflict in side_findings.conflicts.conflicts:
             conflict.key = "k" * 1024
             conflict.versions[0].update(value=HOSTILE, dot=HOSTILE, write_id=HOSTILE, node=HOSTILE)
-        for write in each.conflicts.vanished:
+        for write in side_findings.conflicts.vanished:
             write.key, write.value, write.why = HOSTILE, "v" * 100_000, HOSTILE
-        for failover in each.failovers:
+        for failover in side_findings.failovers:
             failover.words = failover.steps[0].name = failover.steps[0].detail = HOSTILE
-        for check in each.findings.values():
+        for check in side_findings.findings.values():
             check.title = check.summary = HOSTILE
             check.coverage.notes = [HOSTILE]
             for witness in check.witnesses:
                 witness.words = witness.key = HOSTILE
-    for expectation in found.expectations:
+    for expectation in result.expectations:
         expectation.words = expectation.observed = HOSTILE
-    return found
+    return result
 
 
 def nothing_measured() -> RunFindings:
@@ -586,5 +586,5 @@ def nothing_measured() -> RunFindings:
         interrupted=True,
         verdict=Verdict.UNKNOWN,
     )
-    found = run("steady", "Steady", "How long are writes down?", {"leader": empty}, [])
-    return replace(found, measures=["write-outage"])
+    result = run("steady", "Steady", "How long are writes down?", {"leader": empty}, [])
+    return replace(result, measures=["write-outage"])

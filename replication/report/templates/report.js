@@ -1,7 +1,7 @@
-// The page is complete without this. It opens what a link leads to, and adds a reading line over the figure: the outcomes of the
-// bar under the pointer, or the operation nearest to it in the latency plot.
+// Optional enhancements of the report. Opens the section that a link points to, and adds a tooltip to
+// the timeline chart: the outcomes of the bar under the pointer, or the nearest latency point.
 (() => {
-  // A link may lead into a part that is folded.
+  // A link may point into a collapsed section.
   const unfold = () => {
     const target = document.getElementById(location.hash.slice(1));
     for (let part = target; part; part = part.parentElement) part.open = true;
@@ -39,7 +39,7 @@
     }
     return best;
   };
-  const words = (side, x, point) => {
+  const tooltipText = (side, x, point) => {
     if (point) {
       return `operation ${point[5]}: ${side.kinds[point[4]]}, ${side.outcomes[point[3]]}\n` +
         `${point[2].toPrecision(3)} ms, started at ${seconds(point[0]).toFixed(2)} s`;

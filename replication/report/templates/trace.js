@@ -1,4 +1,4 @@
-// The trace is complete without this. It steps through it: with the arrow keys, or by a click on a row of the picture.
+// Optional enhancement: step through the trace with the arrow keys, or by clicking a row of the diagram.
 (() => {
   const trace = document.getElementById("trace");
   if (!trace) return;

@@ -222,7 +222,7 @@ def sweep(
     ``system``, ``verdict``, and all metrics by name, with durations in milliseconds. A metric that
     a side lacks is None.
 
-    Reports are written only if ``runs`` is given. Raises ReplicationError if a run broke.
+    Reports are written only if ``runs`` is given. Raises ReplicationError if a run fails.
     """
     tried = {path: sweeps.listed(setting) for path, setting in (values or {}).items()}
     source, overrides = scenario.source, scenario.overrides
@@ -241,7 +241,7 @@ def sweep(
         for family, side in findings.sides.items():
             if side.problems:
                 raise ReplicationError(
-                    f"the run broke: {side.problems[0]}; again: {findings.again}"
+                    f"the run failed: {side.problems[0]}; reproduce: {findings.again}"
                 )
             rows[choice.variant, side.seed, family] = row(side)
     return [
@@ -270,7 +270,7 @@ def check_run(folder: Path) -> RunFindings:
     header = read_header(folder)
     sides = [family for family in Family if (folder / family.value / "history.jsonl").exists()]
     if not sides:
-        raise ConfigError([f"{folder} holds no history: the run broke before it began"])
+        raise ConfigError([f"{folder} contains no history: the run failed before it started"])
     histories = {family: read_history(folder / family.value) for family in sides}
     return _findings(header, histories)
 

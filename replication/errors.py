@@ -56,7 +56,7 @@ def check_format(place: object, found: object, newest: int) -> None:
         return
     known = f"1 to {newest}" if newest > 1 else "1"
     if type(found) is int and found > newest:
-        message = f"written by a later version, in format {found}; this one reads {known}: upgrade"
+        message = f"written by a newer version in format {found}; this version reads {known}: upgrade"
     else:
         message = f"format is {found!r}, expected {known}"
     raise ConfigError([f"{place}: {message}"])
@@ -103,7 +103,7 @@ class NoMember(InvalidRequest):
     """The node to remove is not a member. An earlier attempt may have removed it."""
 
     def __init__(self, node: str, members: str) -> None:
-        message = f"{node!r} is no member; members are {members}"
+        message = f"{node!r} is not a member; the members are {members}"
         super().__init__(message, {"node": node, "members": members})
 
 
@@ -175,7 +175,7 @@ class Expired(OperationError):
     grpc_status = "DEADLINE_EXCEEDED"
 
     def __init__(self) -> None:
-        super().__init__("its time had passed before the client came to it; nothing was sent")
+        super().__init__("the deadline passed while the client was busy; nothing was sent")
 
 
 class NothingRead(OperationError):
@@ -184,7 +184,7 @@ class NothingRead(OperationError):
     definite = True
     grpc_status = "FAILED_PRECONDITION"
 
-    def __init__(self, why: str = "the read that it builds on failed") -> None:
+    def __init__(self, why: str = "the read that this write depends on failed") -> None:
         super().__init__(f"{why}; nothing was sent")
 
 

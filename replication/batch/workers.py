@@ -82,8 +82,8 @@ def open_workers(where: Where, jobs: int, backends: Iterable[str] = ()) -> Itera
     try:
         yield Workers(executor, lambda: count)
     except BrokenExecutor:
-        hint = "if it says nothing above, it was killed, perhaps for want of memory"
-        raise ReplicationError(f"a worker process ended early; {hint}") from None
+        hint = "if no error is shown above, it was killed, perhaps for lack of memory"
+        raise ReplicationError(f"a worker process exited unexpectedly; {hint}") from None
     finally:
         executor.shutdown(cancel_futures=True)
 
@@ -132,18 +132,18 @@ def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
     try:
         client = Client(address, timeout=CONNECT_S, set_as_default=False)
     except OSError as error:
-        raise ConfigError([f"{address}: no Dask scheduler answers there ({error})"]) from None
+        raise ConfigError([f"{address}: cannot connect to a Dask scheduler ({error})"]) from None
     with client:
         try:
             by_worker = client.run(_refuse_other, code)
         except ImportError as error:
             raise ConfigError([f"{address}: a worker lacks this package ({error})"]) from None
         if not by_worker:
-            raise ConfigError([f"{address} has no workers, expected `dask worker {address}`"])
+            raise ConfigError([f"{address} has no workers; start one: dask worker {address}"])
         try:
             yield Workers(_Cluster(client, code), lambda: sum(client.nthreads().values()))
         except (CancelledError, KilledWorker) as error:
-            raise ReplicationError(f"{address}: the Dask cluster has given up: {error!r}") from None
+            raise ReplicationError(f"{address}: the Dask cluster aborted a job: {error!r}") from None
 
 
 class _Cluster(Executor):
@@ -170,7 +170,8 @@ def _refuse_other(code: dict[str, str]) -> None:
     for name, digest in code.items():
         if _digest(name) != digest:
             where = f"the Dask worker with process {getpid()} on {node()}"
-            raise ConfigError([f"{where} has another {name} than this machine, expected the same"])
+            problem = f"{name} differs between this machine and {where}; it must be identical"
+            raise ConfigError([problem])
 
 
 def code_of(backends: Iterable[str]) -> dict[str, str]:

@@ -1,84 +1,127 @@
-"""The command line, with one file per group of commands.
+"""The command line. ``GROUPS`` lists every command and the module that implements it.
 
-``edge`` turns errors into one-line messages. Exit codes: 0 all expectations met, 1 violated, 2
-usage, 3 unknown or inconclusive, 4 the run itself failed, 130 interrupted (after healing).
+``exit_codes`` turns errors into one-line messages. Exit codes: 0 all expectations met, 1 violated,
+2 usage, 3 unknown or inconclusive, 4 the run itself failed, 130 interrupted (after healing).
 """
 
 import os
 import sys
 from difflib import get_close_matches
 from importlib import import_module
+from typing import NamedTuple
 
 import click
+from click.shell_completion import CompletionItem
 
 from replication.cli.exit_codes import Edge, ExitCode, write_plainly
 
-# The module of each command, imported when it is called: `kv get` must not wait for plotting.
-COMMANDS = {
-    "compare": "compare",
-    "decide": "decide",
-    "live": "live",
-    "run": "compare",
-    "simulate": "simulate",
-    "fuzz": "fuzz",
-    "scenarios": "scenarios",
-    "show": "scenarios",
-    "new": "scenarios",
-    "validate": "scenarios",
-    "settings": "scenarios",
-    "systems": "systems",
-    "record": "record",
-    "publish": "publish",
-    "report": "reports",
-    "runs": "reports",
-    "check": "check",
-    "explain": "check",
-    "checks": "check",
-    "export": "check",
-    "up": "clusters",
-    "down": "clusters",
-    "status": "clusters",
-    "fault": "fault",
-    "kv": "kv",
-    "node": "clusters",
-    "lab": "lab",
+
+class CommandEntry(NamedTuple):
+    """A command as ``--help`` lists it; ``module`` defines it as ``<name>_command``."""
+
+    name: str
+    module: str
+    summary: str = ""  # the only source of the command's short help
+
+
+# The commands by heading, in the order of ``--help`` and of the manual. A module is imported only
+# when one of its commands is called: `--help` and `kv get` must not wait for the analysis code.
+GROUPS = {
+    "Compare systems": (
+        CommandEntry("compare", "compare", "Run a scenario on a leader-based and a leaderless cluster."),
+        CommandEntry("simulate", "simulate", "Run a scenario in a deterministic simulation."),
+        CommandEntry("run", "compare", "Run a scenario like compare, but on one side only."),
+        CommandEntry("live", "live", "Watch both clusters in slow motion, and inject faults."),
+        CommandEntry("decide", "decide", "Recommend leader-based or leaderless replication."),
+        CommandEntry("fuzz", "fuzz", "Find bugs with random scenarios, in virtual time."),
+    ),
+    "Choose scenarios and systems": (
+        CommandEntry("scenarios", "scenarios", "List scenarios and the question that each answers."),
+        CommandEntry("show", "scenarios", "Describe what a scenario does."),
+        CommandEntry("new", "scenarios", "Write a new scenario file to start from."),
+        CommandEntry("validate", "scenarios", "Check scenario files for errors."),
+        CommandEntry("settings", "scenarios", "List all settings of scenarios and systems."),
+        CommandEntry("systems", "systems", "List the systems to compare, or download real databases."),
+    ),
+    "Check and inspect results": (
+        CommandEntry("check", "check", "Check a stored run, or a history file from any tool."),
+        CommandEntry("explain", "check", "Explain a violation, step by step and with its causes."),
+        CommandEntry("report", "reports", "Print the report of a stored run."),
+        CommandEntry("runs", "reports", "List the stored runs, newest first."),
+        CommandEntry("checks", "check", "List the checks and the anomalies that each detects."),
+        CommandEntry("export", "check", "Export a run's history for another tool."),
+    ),
+    "Use a cluster interactively": (
+        CommandEntry("up", "clusters", "Start a cluster and keep it running."),
+        CommandEntry("down", "clusters", "Stop a cluster and keep its data."),
+        CommandEntry("status", "clusters", "Show each node's view of a cluster."),
+        CommandEntry("kv", "kv", "Read and write keys of a running cluster."),
+        CommandEntry("fault", "fault", "Inject faults into a running cluster, and heal them."),
+    ),
+    "Learn replication": (
+        CommandEntry("lab", "lab", "Implement protocols in ten labs, checked by the simulator."),
+    ),
+    "Maintain this project": (
+        CommandEntry("record", "record", "Run fault tests on all installed databases."),
+        CommandEntry("publish", "publish", "Build a website of the manual, database results and labs."),
+    ),
 }
+LISTED_COMMANDS = [entry for entries in GROUPS.values() for entry in entries]
+HIDDEN_COMMANDS = [CommandEntry("node", "clusters")]
+COMMANDS = {entry.name: entry for entry in (*LISTED_COMMANDS, *HIDDEN_COMMANDS)}
 
 EPILOG = """\b
 First steps:
-  replication compare leader-crash      both clusters, the same crash, side by side
-  replication decide                    a leader or none? measured for your needs
-  replication live                      both on one page, in slow motion, yours to break
-  replication scenarios                 more questions to ask
-  replication check operations.csv      your own database: a log of its operations, judged
-  replication up raft                   a cluster to try by hand, with kv, fault and status
-  replication lab                       ten labs: write your own
+  replication compare leader-crash   the same crash on both clusters
+  replication decide                 leader or leaderless, for your workload
+  replication live                   both clusters, animated in a browser
+  replication scenarios              more experiments to run
+  replication check operations.csv   check a history of your own database
+  replication up raft                a cluster for kv, fault and status
+  replication lab                    write your own protocol
 
 \b
-Exit codes: 0 all expectations met, 1 violated, 2 usage, 3 unknown or inconclusive,
-4 the run itself broke, 130 interrupted.
+Exit codes: 0 all expectations met, 1 violated, 2 usage error,
+3 unknown or inconclusive, 4 the run itself failed, 130 interrupted.
 """
 
 
 class LazyGroup(Edge, click.Group):
-    """Imports the module of a command when it is called."""
+    """A command group that imports a command's module only when the command is called."""
 
     def list_commands(self, ctx: click.Context) -> list[str]:
-        """Return the commands in the order in which newcomers need them."""
+        """Return the names of the commands, in the order of ``GROUPS``."""
         return list(COMMANDS)
 
     def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
-        module = COMMANDS.get(cmd_name)
-        if module is None:
+        entry = COMMANDS.get(cmd_name)
+        if entry is None:
             return None
-        command = getattr(import_module(f"replication.cli.{module}"), f"{cmd_name}_command")
+        command = getattr(import_module(f"replication.cli.{entry.module}"), f"{cmd_name}_command")
         assert isinstance(command, click.Command), f"{cmd_name} is not a command"
+        command.short_help = entry.summary
         return command
+
+    def format_commands(self, ctx: click.Context, formatter: click.HelpFormatter) -> None:
+        """List the commands under their headings, without importing them."""
+        width = max(len(entry.name) for entry in LISTED_COMMANDS)
+        for heading, entries in GROUPS.items():
+            with formatter.section(heading):
+                formatter.write_dl([(entry.name.ljust(width), entry.summary) for entry in entries])
+
+    def shell_complete(self, ctx: click.Context, incomplete: str) -> list[CompletionItem]:
+        """Complete a command or option name, without importing any command."""
+        commands = [
+            CompletionItem(entry.name, help=entry.summary)
+            for entry in LISTED_COMMANDS
+            if entry.name.startswith(incomplete)
+        ]
+        return commands + click.Command.shell_complete(self, ctx, incomplete)
 
     def resolve_command(
         self, ctx: click.Context, args: list[str]
     ) -> tuple[str | None, click.Command | None, list[str]]:
-        """See click; for an unknown command, suggest a similar one."""
+        """Look up a command as click does; for an unknown name, suggest a similar one."""
         suggestions = get_close_matches(args[0], COMMANDS, n=1)
         if args[0] not in COMMANDS and suggestions:
             ctx.fail(f"No such command '{args[0]}'. Did you mean '{suggestions[0]}'?")
@@ -92,7 +135,7 @@ class LazyGroup(Edge, click.Group):
 )
 @click.version_option(package_name="replication")
 def main() -> None:
-    """Compare leader-based and leaderless replication. Same workload, same faults, measured."""
+    """Compare leader-based and leaderless replication under the same workload and faults."""
     sys.path.append(os.getcwd())  # finds a user's own backend, like `python -m`
 
 

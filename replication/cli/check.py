@@ -35,14 +35,15 @@ _WIDTH = 96
     "--steps",
     metavar="N",
     type=click.IntRange(min=1),
-    help="Limit of a search (default: about a minute); beyond it the verdict is unknown.",
+    help="Step limit of the search (default: about a minute); then the verdict is unknown.",
 )
 @click.option(
     "--level",
     type=click.Choice([*reversed(LEVELS), *(level.option for level in reversed(ISOLATION_LEVELS))]),
     metavar="NAME",
-    help="What was promised: linearizable, sequential, causal, session-guarantees or "
-    "equal-in-the-end; for transactions an isolation level, such as snapshot-isolation.",
+    help="Consistency model to check: linearizable, sequential, causal, session-guarantees or "
+    "equal-in-the-end (eventual consistency). For transactions, an isolation level such as "
+    "snapshot-isolation.",
 )
 @without_effect("--timeout", type=float)
 @without_effect("--all", is_flag=True)
@@ -57,11 +58,11 @@ def check_command(
     runs: Path,
     output: str,
 ) -> None:
-    """Check a run again, or a history file from any tool.
+    """Check a stored run, or a history file from any tool.
 
-    A run gets every check. A file is checked for linearizability, its transactions for their
-    isolation level. It may be CSV or JSON lines with one operation each, a Jepsen history or its
-    folder, a Porcupine log, or this tool's history.jsonl; "-" is standard input.
+    For a run, all checks are repeated. A file is checked for linearizability, and its transactions
+    for their isolation level. It may be CSV or JSON Lines with one operation per line, a Jepsen
+    history or its folder, a Porcupine log, or this tool's history.jsonl; "-" is standard input.
 
     \b
     $ replication check runs/latest
@@ -75,7 +76,7 @@ def check_command(
     if not is_source(target):
         refuse_model_of_run(model, initial)
         if level is not None:
-            raise click.UsageError("--level is for history files: a run knows its promises")
+            raise click.UsageError("--level is only for history files: a run records its guarantees")
         _check_run(target, runs, output)
     from replication.formats.loader import judge_file
 
@@ -121,7 +122,7 @@ def _finding_lines(side: str, finding: Finding) -> list[str]:
     parts = [f"{amount:,} {name}" for name, amount in finding.coverage.by_kind.items()]
     parts += [f"{amount:,} {name}" for name, amount in finding.coverage.by_outcome.items()]
     if parts:
-        lines.append(f"   judged: {', '.join(parts)}")
+        lines.append(f"   checked: {', '.join(parts)}")
     if isinstance(finding, TransactionFinding | ObjectFinding) and len(finding.levels) > 1:
         levels = (
             f"{SYMBOLS[verdict]} {name.replace('-', ' ')}"
@@ -159,8 +160,8 @@ def checks_command(output: str) -> None:
         return
     for check in CHECKS:
         click.echo(f"{check.name}  ({check.title})")
-        click.echo(click.wrap_text(f"finds {check.finds}", _WIDTH, "    ", "    "))
-        click.echo(click.wrap_text(f"after {check.source}", _WIDTH, "    ", "    "))
+        click.echo(click.wrap_text(f"detects {check.finds}", _WIDTH, "    ", "    "))
+        click.echo(click.wrap_text(f"source: {check.source}", _WIDTH, "    ", "    "))
 
 
 @click.command("export")
@@ -226,12 +227,12 @@ def explain_command(
         click.echo("no violation was found")
         return
     if number > len(explanations):
-        raise ConfigError([f"there is no violation {number}: {len(explanations)} have a story"])
+        raise ConfigError([f"there is no violation {number}: the last is {len(explanations)}"])
     click.echo(f"violation {number} of {len(explanations)}, ", nl=False)
     for line in explanations[number - 1]:
         click.echo(line)
     if not is_source(target) and (page := _page(runs, target, violations[number - 1][3])):
-        click.echo(f"\nPage:  {page}")
+        click.echo(f"\nReport: {page}")
 
 
 def _page(runs: Path, run: str, witness: Witness) -> Path | None:
@@ -273,7 +274,7 @@ def _run_story(name: str, side: SideFindings, finding: Finding, witness: Witness
         places.append(f"key {witness.key}")
     if witness.at_ns is not None:
         places.append(f"at {formats.moment(witness.at_ns, side.load_start_ns)}")
-    yield ", ".join(places) + ("" if finding.promised else " (no promise of this side)")
+    yield ", ".join(places) + ("" if finding.promised else " (not guaranteed by this side)")
     yield from _words(witness)
     if witness.picture is not None:
         yield ""

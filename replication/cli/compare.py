@@ -40,8 +40,8 @@ from replication.runner.execute import Progress, Stage
 
 run_options = together(  # of ``compare``, ``run`` and ``simulate``
     click.argument("scenario"),
-    click.option("--leader", metavar="NAME", help="System with a leader; a,b compares several."),
-    click.option("--leaderless", metavar="NAME", help="System without a leader, likewise."),
+    click.option("--leader", metavar="NAME", help="Leader-based system; a,b compares several."),
+    click.option("--leaderless", metavar="NAME", help="Leaderless system; a,b compares several."),
     click.option(
         "--set",
         "overrides",
@@ -85,11 +85,11 @@ def compare_command(**options: Any) -> None:
 @click.option(
     "--side",
     type=click.Choice([family.value for family in Family]),
-    help="The side to run; without it, that of --leader or --leaderless.",
+    help="The side to run; by default, the one named by --leader or --leaderless.",
 )
 @run_options
 def run_command(side: str | None, **options: Any) -> None:
-    """Run SCENARIO on one side only, otherwise like compare.
+    """Run SCENARIO like compare, but on one side only.
 
     \b
     $ replication run leader-pause --side leader
@@ -165,7 +165,7 @@ def print_findings(
     sides = [side for findings in found for side in findings.sides.values()]
     problems = [problem for side in sides for problem in side.problems]
     for problem in problems:
-        click.echo(f"the run broke: {problem}", err=True)
+        click.echo(f"the run failed: {problem}", err=True)
     interrupted = interrupted or any(side.interrupted for side in sides)
     verdict = combine(run.verdict for run in variants.split_controls(found)[0])
     raise SystemExit(int(exit_code(verdict, problems, interrupted)))
@@ -185,9 +185,9 @@ def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -
             values[f"cluster.{family}"] = options[family].split(",")
     seeds, seed = options.get("seeds"), options["seed"]
     if seeds is not None and seed is not None:
-        raise click.UsageError("--seed and --seeds exclude each other")
+        raise click.UsageError("--seed and --seeds are mutually exclusive")
     if seeds is not None and isinstance(seeds[0], str):
-        raise click.UsageError(f"{seeds[0]} is a variation, which only `replication fuzz` has")
+        raise click.UsageError(f"{seeds[0]} is a seed variation; use `replication fuzz` for it")
     if seed is not None:
         seeds = [seed]
     _want_few(prod(map(len, values.values())) * len(seeds or [0]))
@@ -204,7 +204,7 @@ def choices(command: str, families: Sequence[Family], options: dict[str, Any]) -
 
 def _want_few(runs: int) -> None:
     if runs > RUNS_MAX:
-        more = "`replication fuzz` takes any number of seeds"
+        more = "`replication fuzz` accepts any number of seeds"
         raise ConfigError([f"that would be {runs:,} runs, expected at most {RUNS_MAX}; {more}"])
 
 

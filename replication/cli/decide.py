@@ -14,14 +14,14 @@ ANSWERS = "needs.toml"  # in the folder of the runs
 
 @click.command("decide")
 @click.argument("needs", required=False, type=click.Path(dir_okay=False, path_type=Path))
-@click.option("--example", is_flag=True, help="Print a NEEDS file to start from.")
-@click.option("--real", is_flag=True, help="Measure real processes, one run after the other.")
+@click.option("--example", is_flag=True, help="Print an example NEEDS file.")
+@click.option("--real", is_flag=True, help="Measure real processes, one run at a time.")
 @click.option(
     "--seed",
     type=click.IntRange(0, SEED_MAX - 100),
     default=1,
     show_default=True,
-    help="The first of the seeds.",
+    help="The first seed.",
 )
 @workers_option
 @runs_option
@@ -51,7 +51,7 @@ def decide_command(
     from replication.decide.page import sentences
 
     if real and workers is not None:
-        raise click.UsageError("--real measures on this machine, one run at a time: no --workers")
+        raise click.UsageError("--workers cannot be used with --real, which runs sequentially")
     if example:
         click.echo(needs_toml(), nl=False)
         return
@@ -64,7 +64,7 @@ def decide_command(
         )
     for sentence in sentences(advice):
         click.echo(sentence)
-    click.echo(f"\nPage:  {page}")
+    click.echo(f"\nReport: {page}")
 
 
 def _ask(kept: Path) -> Path:
@@ -102,7 +102,7 @@ def _ask(kept: Path) -> Path:
             if key is not QUESTIONS[-1] or sys.stdin.isatty():
                 raise
         kept.write_text(to_toml(answers, "The answers to replication decide"), encoding="utf-8")
-    click.echo(f"Your answers are in {kept}: replication decide {kept}", err=True)
+    click.echo(f"Answers saved. To reuse them: replication decide {kept}", err=True)
     return kept
 
 

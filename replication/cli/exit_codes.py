@@ -43,7 +43,7 @@ _PLAIN = {"✔": "+", "✘": "x", "○": "o", "…": "..."}
 
 def _plainer(error: UnicodeError) -> tuple[str, int]:
     """Return ASCII replacements for characters that the terminal cannot encode."""
-    assert isinstance(error, UnicodeEncodeError), "only what is written has this handler"
+    assert isinstance(error, UnicodeEncodeError), "this handler is only used for output"
     unencodable = error.object[error.start : error.end]
     return "".join(_PLAIN.get(character, "?") for character in unencodable), error.end
 

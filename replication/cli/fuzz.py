@@ -38,7 +38,7 @@ if TYPE_CHECKING:
 COVERED: "Sequence[Topic]" = ("faults", "pairs", "states")
 HEADINGS: Sequence[str] = (
     *("side", "seeds", "failed", "operations", "acknowledged"),
-    *("faults", "kinds", "pairs at once", "states", "virtual time"),
+    *("faults", "kinds", "overlaps", "states", "virtual time"),
 )
 
 
@@ -70,24 +70,24 @@ def _answer(campaign: "Campaign") -> str:
     failed = campaign.failed_seeds
     seeds = min(campaign.tried, len(campaign.seeds))
     varied = campaign.tried - seeds
+    variations = f" and {varied:,} variations" * (varied > 0)
     if not seeds:
-        return "No seed was tried to its end."
+        return "No seed was completed."
     if not failed:
-        text = f"No seed of {seeds:,} failed{f', nor any of {varied:,} variations' * (varied > 0)}."
+        text = f"0 of {seeds:,} seeds{variations} failed."
         unchecked = _unjudged(campaign)
         all_unchecked = len(unchecked) == len(campaign.families)
         return " ".join([*([] if all_unchecked else [text]), *unchecked])
     first = campaign.failed[0]
-    assert first.failure is not None, "this one has failed"
+    assert first.failure is not None, "a failed seed has a failure"
     text = f"seed {first.seed} ({first.failure.check})"
-    variations = f" and {varied:,} variations" * (varied > 0)
-    return f"{failed:,} of {seeds:,} seeds{variations} failed, first {text}."
+    return f"{failed:,} of {seeds:,} seeds{variations} failed; the first was {text}."
 
 
 def _unjudged(campaign: "Campaign") -> list[str]:
     """Return a sentence for each side without guarantees, on which no check can fail."""
     return [
-        f"The {family.value} side promises nothing that could be judged. It lost "
+        f"The {family.value} side makes no guarantees that can be checked. It lost "
         f"{plural(totals.lost, 'acknowledged write')}."
         for family, totals in campaign.totals.items()
         if totals.promises_nothing
@@ -145,19 +145,19 @@ def _table(campaign: "Campaign", markdown: bool) -> Iterator[str]:
 
 def _failure(told: Told) -> Iterator[str]:
     result, failure = told.result, told.result.failure
-    assert failure is not None, "this one has failed"
+    assert failure is not None, "a failed seed has a failure"
     yield f"seed {result.seed}, {result.family.value}: {failure.check}"
     yield f"    {failure.text}"
-    yield f"    again: {told.replay}"
+    yield f"    Reproduce: {told.replay}"
     if told.file is not None:
         faults, operations, simulations = told.size
         yield (
-            f"    small: {told.file} ({faults} faults and {operations} operations, after "
+            f"    Shrunk to: {told.file} ({faults} faults and {operations} operations, after "
             f"{simulations:,} simulations)"
         )
         side = result.family.value
-        yield f"           {shlex.join(('replication', 'simulate', told.file, '--side', side))}"
-        yield f"           {shlex.join(('replication', 'compare', told.file))}"
+        yield f"               {shlex.join(('replication', 'simulate', told.file, '--side', side))}"
+        yield f"               {shlex.join(('replication', 'compare', told.file))}"
     if told.story:
         yield ""
         yield from (f"    {line}" for line in told.story)
@@ -165,7 +165,7 @@ def _failure(told: Told) -> Iterator[str]:
 
 def _failure_json(told: Told) -> dict[str, Any]:
     result, failure = told.result, told.result.failure
-    assert failure is not None, "this one has failed"
+    assert failure is not None, "a failed seed has a failure"
     faults, operations, simulations = told.size
     small = {"file": told.file, "faults": faults, "operations": operations}
     return {
@@ -183,8 +183,8 @@ def _failure_json(told: Told) -> dict[str, Any]:
 
 @click.command("fuzz")
 @click.argument("scenario")
-@click.option("--leader", metavar="NAME", help="System with a leader.")
-@click.option("--leaderless", metavar="NAME", help="System without a leader.")
+@click.option("--leader", metavar="NAME", help="Leader-based system.")
+@click.option("--leaderless", metavar="NAME", help="Leaderless system.")
 @click.option(
     "--set",
     "overrides",
@@ -200,17 +200,17 @@ def _failure_json(told: Told) -> dict[str, Any]:
     type=Seeds(),
     metavar="A-B",
     required=True,
-    help="Draw a scenario for each seed.",
+    help="Seeds to try; each generates a random scenario.",
 )
 @click.option(
     "--vary",
     type=click.IntRange(min=0),
     default=0,
     metavar="N",
-    help="Then try N variations of those that reached the most.",
+    help="Then try N variations of the seeds with the most coverage.",
 )
 @click.option("--keep-going", is_flag=True, help="Continue after a failure.")
-@click.option("--shrink", is_flag=True, help="Reduce failures to small scenarios.")
+@click.option("--shrink", is_flag=True, help="Shrink each kind of failure to a minimal scenario.")
 @workers_option
 @runs_option
 @format_option(TEXT, JSON, MARKDOWN)
@@ -220,7 +220,7 @@ def fuzz_command(side: str | None, seeds: "Sequence[Seed]", **options: Any) -> N
 
     Each seed generates its own cluster, workload and faults, within the limits of [swarm] in
     SCENARIO. Invariants are checked at every step. Then all faults are healed, and the cluster must
-    serve requests, converge and have kept its guarantees. A failure can be reproduced from its
+    serve requests, converge and have met its guarantees. A failure can be reproduced from its
     seed.
 
     With --vary, seeds that reached rare states are tried again with other faults, and so are the
@@ -259,7 +259,7 @@ def fuzz(seeds: "Sequence[Seed]", families: Sequence[Family], options: dict[str,
         case output:
             sys.stdout.write(in_words(campaign, failures, markdown=output == MARKDOWN))
     if interrupted:
-        message = "interrupted: this is what was found so far; the same command goes on"
+        message = "interrupted: these are the results so far; run the same command to resume"
         fail(message, ExitCode.INTERRUPTED)
     if failures:
         raise SystemExit(int(ExitCode.VIOLATED))
@@ -337,7 +337,7 @@ def _shrink_each_kind(
     seen: set[tuple[Family, str]] = set()
     for failure in failures:
         result = failure.result
-        assert result.failure is not None, "these have failed"
+        assert result.failure is not None, "a failed seed has a failure"
         kind = (result.family, result.failure.check)
         if kind in seen:
             continue
@@ -353,7 +353,7 @@ def _shrink_each_kind(
                     "simulations"
                 ),
             )
-        assert shrunk is not None, "a seed that failed fails again"
+        assert shrunk is not None, "a failure is reproducible from its seed"
         folder: Path = options["runs"] / "shrunk"
         folder.mkdir(parents=True, exist_ok=True)
         path = folder / f"{scenario.name}-{result.seed}-{result.family.value}.toml"

@@ -20,24 +20,24 @@ if TYPE_CHECKING:
 
 @click.command("live")
 @click.argument("scenario", required=False, default="")
-@click.option("--leader", metavar="NAME", help="As in compare.")
-@click.option("--leaderless", metavar="NAME", help="As in compare.")
-@click.option("--seed", type=click.IntRange(min=0), help="By default, the scenario's own.")
-@click.option("--set", "overrides", metavar="KEY=VALUE", multiple=True, help="As in compare.")
+@click.option("--leader", metavar="NAME", help="Leader-based system.")
+@click.option("--leaderless", metavar="NAME", help="Leaderless system.")
+@click.option("--seed", type=click.IntRange(min=0), help="Random seed; by default, the scenario's.")
+@click.option("--set", "overrides", metavar="KEY=VALUE", multiple=True, help="Change a setting.")
 @click.option(
-    "--real", is_flag=True, help="Show the clusters that are up (see `up`), not simulated."
+    "--real", is_flag=True, help="Show running clusters (see `up`) instead of a simulation."
 )
-@click.option("--port", type=click.IntRange(0, 65535), default=0, help="By default, a free one.")
+@click.option("--port", type=click.IntRange(0, 65535), default=0, help="Port of the web server; by default, a free one.")
 @click.option(
     "--export",
     "folder",
     type=click.Path(file_okay=False, path_type=Path),
-    help="Write a website instead, for any web server. It begins with the SCENARIO.",
+    help="Instead of serving the page, export it as a static site that opens on SCENARIO.",
 )
 @click.option(
     "--pyodide",
     default="node_modules/pyodide",
-    help="With --export: folder or URL of Pyodide, the Python for browsers.",
+    help="With --export: folder or URL of Pyodide (Python for browsers).",
 )
 @click.option("--browser/--no-browser", default=True, help="Open the page in a browser.")
 @runs_option
@@ -54,7 +54,7 @@ def live_command(
     browser: bool,
     runs: Path,
 ) -> None:
-    """Watch both clusters in slow motion, and break them.
+    """Watch both clusters in slow motion, and inject faults.
 
     Click a node to kill it. Drag a line through the network to partition it. With a SCENARIO the
     page is a lesson that stops at each step and explains it.
@@ -66,8 +66,8 @@ def live_command(
     $ replication live --leaderless quorum:backend
     $ replication live shopping-cart --export site
 
-    With --real the page shows two clusters that are up, in real time, with clients that read and
-    write cart, seat, price and photo there. --leader and --leaderless choose them by name.
+    With --real the page shows two running clusters in real time, with clients that read and write
+    the keys cart, seat, price and photo. --leader and --leaderless select the clusters by name.
 
     \b
     $ replication up raft
@@ -79,7 +79,7 @@ def live_command(
 
     if real and (scenario or overrides or folder or seed is not None):
         raise ConfigError(
-            ["--real shows clusters as they are: without a scenario, --seed, --set or --export"]
+            ["--real cannot be combined with a scenario, --seed, --set or --export"]
         )
     if real:
         serve(Server(port, _finder(runs, leader, leaderless)), "", browser)
@@ -113,7 +113,7 @@ def _finder(runs: Path, leader: str | None, leaderless: str | None) -> "Callable
 
 def serve(server: "Server", query: str, browser: bool) -> None:
     """Serve the page until Ctrl-C."""
-    click.echo(f"{server.address}{query}\nCtrl-C ends it.")
+    click.echo(f"{server.address}{query}\nPress Ctrl-C to stop.")
     if browser:
         # Process arguments are visible to all users, so the browser gets the key from the server.
         webbrowser.open(server.origin + query)

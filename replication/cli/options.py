@@ -28,27 +28,27 @@ def listed_names(text: str) -> list[str]:
     return [name for item in text.split(",") if (name := item.strip().lower())]
 
 
-quiet_option = click.option("-q", "--quiet", is_flag=True, help="Show no progress.")
-cluster_option = click.option("--cluster", metavar="NAME", help="The cluster, if several are up.")
+quiet_option = click.option("-q", "--quiet", is_flag=True, help="Do not show progress.")
+cluster_option = click.option("--cluster", metavar="NAME", help="The cluster to use, if several are running.")
 runs_option = click.option(
     "--out",
     "runs",
     type=click.Path(file_okay=False, path_type=Path),
     default=Path("runs"),
     show_default=True,
-    help="Folder with the runs.",
+    help="Folder in which runs are stored.",
 )
 model_option = click.option(
     "--model",
     metavar="NAME",
-    help="Type of the objects in a file; by default, what fits the operations.",
+    help="Data type of the objects in a history file; by default, inferred from the operations.",
 )
 initial_option = click.option(
     "--initial",
     metavar="VALUE",
-    help="What every object in a file held at first: JSON, or unknown.",
+    help="Initial value of every object in a history file: JSON, or unknown.",
 )
-full_option = click.option("--full", is_flag=True, help="Print all tables, not only the answer.")
+full_option = click.option("--full", is_flag=True, help="Print all tables, not only the summary.")
 
 
 def format_option(*formats: str) -> Decorator:
@@ -59,13 +59,13 @@ def format_option(*formats: str) -> Decorator:
         type=click.Choice(formats),
         default=formats[0],
         show_default=True,
-        help="Format of the output.",
+        help="Output format.",
     )
 
 
 def refuse_model_of_run(model: str | None, initial: str | None) -> None:
     if model is not None or initial is not None:
-        raise click.UsageError("--model and --initial are for history files: a run knows them")
+        raise click.UsageError("--model and --initial are only for history files, not for runs")
 
 
 class Workers(click.ParamType[int | str]):
@@ -82,9 +82,9 @@ class Workers(click.ParamType[int | str]):
             return int(text)
         if not re.fullmatch(r"(tcp|tls)://\S+:\d+", text):
             also = " or tcp://host:8786" if self._cluster else ""
-            self.fail(f"{text!r} is no number of processes, expected for example 4{also}")
+            self.fail(f"{text!r} is not a number of processes, expected for example 4{also}")
         if not self._cluster:
-            self.fail(f"{text}: this runs on this machine only, expected a number of processes")
+            self.fail(f"{text}: this command only runs locally, expected a number of processes")
         return text
 
 
@@ -92,7 +92,7 @@ workers_option = click.option(
     "--workers",
     type=Workers(),
     metavar="N|ADDRESS",
-    help="Processes, one per core by default; or a Dask cluster: tcp://host:8786.",
+    help="Number of processes (default: one per core), or a Dask cluster: tcp://host:8786.",
 )
 
 
@@ -119,7 +119,7 @@ class Seeds(click.ParamType[Sequence[int | str]]):
             self.fail(f"{value!r} is not a range of seeds, expected for example 1-1000", param)
         low, high = int(match[1]), int(match[3] or match[1])
         if low > high:
-            self.fail(f"{value} ends before it begins, expected {high}-{low}", param)
+            self.fail(f"{value} is a descending range, expected {high}-{low}", param)
         if high > SEED_MAX:
             self.fail(f"{high} is too large, expected at most {SEED_MAX}", param)
         return range(low, high + 1)

@@ -7,13 +7,13 @@ import click
 
 @click.command("publish")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@click.option("--pyodide", metavar="FOLDER", default="", help="Brings the live page along.")
+@click.option("--pyodide", metavar="FOLDER", default="", help="Folder of Pyodide; includes the live page in the site.")
 def publish_command(folder: Path, pyodide: str) -> None:
     """Build a website of the manual, database results and labs.
 
     It needs a clone of the repository, and Sphinx, which `uv sync` installs there. Any web server
     can serve FOLDER; its pages load nothing from elsewhere. For the live page, `npm install
-    pyodide` gets Python for browsers.
+    pyodide` downloads Pyodide (Python for browsers).
 
     \b
     $ replication publish site

@@ -48,7 +48,7 @@ def runs_command(runs: Path, output: str) -> None:
     "--svg",
     type=click.Path(dir_okay=False, path_type=Path),
     metavar="FILE",
-    help="Write the picture of the run into FILE too.",
+    help="Also write the run's main chart to FILE.",
 )
 @runs_option
 @format_option(TEXT, JSON, MARKDOWN, CSV)
@@ -58,7 +58,7 @@ def report_command(
 ) -> None:
     """Print the report of RUN again, with the same exit code.
 
-    RUN is "latest", a folder or the beginning of its name, or a scenario for its newest run.
+    RUN is "latest", a run folder or a prefix of its name, or a scenario name (its newest run).
 
     \b
     $ replication report

@@ -1,7 +1,7 @@
 """Commands for scenarios: ``scenarios``, ``show``, ``new``, ``validate`` and ``settings``."""
 
 import json
-from collections.abc import Iterator
+from collections.abc import Iterator, Mapping
 from importlib.util import find_spec
 from keyword import iskeyword
 from pathlib import Path
@@ -24,16 +24,30 @@ set_option = click.option(
 )
 
 
+# The scenarios that `replication scenarios` shows without --all, by topic.
+FEATURED_SCENARIOS = {
+    "Failover": ("leader-crash", "async-loses-writes"),
+    "Network partitions": ("leader-partition", "split-brain"),
+    "Conflicts": ("concurrent-writers", "split-writers", "shopping-cart"),
+    "Consistency": ("leader-pause", "quorum-table", "write-skew"),
+    "Performance": ("steady", "wan-three-regions"),
+}
+
+
 @click.command("scenarios")
+@click.option("--all", "show_all", is_flag=True, help="List every scenario, in alphabetical order.")
 @format_option("text", "json")
-def scenarios_command(output: str) -> None:
-    """List the scenarios and the question of each.
+def scenarios_command(show_all: bool, output: str) -> None:
+    """List scenarios and the question that each answers.
+
+    By default it shows a selection, grouped by topic. JSON output always has every scenario.
 
     \b
     $ replication scenarios
-    follower-crash    What does it cost to lose a node that is not the leader?
-    leader-crash      How long are writes down after the leader dies?
+    Failover:
+      leader-crash        How long are writes down after the leader dies?
     ...
+    $ replication scenarios --all
     """
     scenarios = list_scenarios()
     if output == "json":
@@ -43,9 +57,28 @@ def scenarios_command(output: str) -> None:
         ]
         click.echo(json.dumps(rows, indent=2))
         return
-    width = max((len(scenario.name) for scenario in scenarios), default=0)
-    for scenario in scenarios:
-        click.echo(f"{scenario.name:{width}}  {scenario.question}")
+    questions = {scenario.name: scenario.question for scenario in scenarios}
+    if show_all:
+        width = max(map(len, questions), default=0)
+        for name, question in questions.items():
+            click.echo(f"{name:{width}}  {question}")
+    else:
+        click.echo(_format_featured(questions))
+
+
+def _format_featured(questions: Mapping[str, str]) -> str:
+    """Return the featured scenarios under their topics, wrapped to the terminal's width."""
+    featured = [name for names in FEATURED_SCENARIOS.values() for name in names]
+    width = max(map(len, featured))
+    formatter = click.HelpFormatter(max_width=120)
+    for topic, names in FEATURED_SCENARIOS.items():
+        with formatter.section(topic):
+            formatter.write_dl([(name.ljust(width), questions[name]) for name in names])
+    return (
+        f"{formatter.getvalue()}\n"
+        "Run one: replication compare NAME\n"
+        f"List all {len(questions)}: replication scenarios --all"
+    )
 
 
 @click.command("show")
@@ -68,12 +101,12 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     for warning in loaded.warnings:
         click.echo(f"Warning: {warning}.")
     if loaded.variants:
-        click.echo("Variants, each run by itself:")
+        click.echo("Variants, each run separately:")
         for variant in loaded.variants:
             click.echo(f"  {scenario}:{variant}")
     if loaded.apart:
         named = ", ".join(f"{scenario}:{variant}" for variant in loaded.apart)
-        click.echo(f"With other settings: {named}")
+        click.echo(f"Further variants, run only by name: {named}")
 
 
 @click.command("new")
@@ -83,10 +116,10 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     "described",
     metavar="FILE",
     type=click.Path(path_type=Path),
-    help="Describe your own cluster instead, from what FILE says of it.",
+    help="Instead, write a description of your own cluster, derived from FILE.",
 )
 @click.option("--engine", metavar="NAME", help="With --attach: the database, if FILE has several.")
-@click.option("--database", is_flag=True, help="Begin a database of your own in the folder PATH.")
+@click.option("--database", is_flag=True, help="Create an adapter for your own database in the folder PATH.")
 def new_command(
     path: Path | None, described: Path | None, engine: str | None, database: bool
 ) -> None:
@@ -108,7 +141,7 @@ def new_command(
     $ replication run real-crash --side leader --leader mydb:backend
     """
     if database and described is not None:
-        raise click.UsageError("--attach and --database begin different files.")
+        raise click.UsageError("--attach and --database are mutually exclusive.")
     if described is not None:
         from replication.engines.attach.discovery import describe
 
@@ -128,7 +161,7 @@ def new_command(
             stream.write(text)
     except FileExistsError:
         raise ConfigError([f"{path} exists, expected the name of a new file"]) from None
-    click.echo(f"{path} is written; try: replication {use}")
+    click.echo(f"wrote {path}; try: replication {use}")
 
 
 def _new_database(path: Path) -> str:
@@ -139,7 +172,7 @@ def _new_database(path: Path) -> str:
     if path.exists():
         raise ConfigError([f"{path} exists, expected the name of a new folder"])
     if find_spec(name) is not None:
-        raise ConfigError([f"{name} is a Python module that exists, expected another name"])
+        raise ConfigError([f"{name} is already a Python module, expected another name"])
     path.mkdir()
     template = Path(engines.__path__[0]) / "template.py"
     return template.read_text(encoding="utf-8").replace("NAME", name)
@@ -170,7 +203,7 @@ def validate_command(files: tuple[str, ...], overrides: tuple[str, ...]) -> None
             for warning in scenario.warnings:
                 click.echo(f"{name}: warning: {warning}")
             for caution in scenario.plan.cautions:
-                click.echo(f"{name}: careful: {caution}")
+                click.echo(f"{name}: caution: {caution}")
     if problems:
         raise ConfigError(problems)
 
@@ -208,7 +241,7 @@ def settings_command(part: str | None, output: str) -> None:
         names += [key.name for table in tables for key in table.keys]
         names += [metric.name for metric in MEASURES]
         hint = hint_at(part, names) or "; `replication settings` lists everything"
-        raise ConfigError([f'nothing is called "{part}"{hint}'])
+        raise ConfigError([f'no table, system, key or metric is named "{part}"{hint}'])
     parts = [table.lines() for table in matching] + [measure_lines(measures)] * bool(measures)
     click.echo("\n\n".join("\n".join(lines) for lines in parts))
 
@@ -216,15 +249,15 @@ def settings_command(part: str | None, output: str) -> None:
 def _model(backend: Backend) -> Iterator[str]:
     """Yield the description of a model: its sources, what it omits, and its settings."""
     model = backend.model
-    assert model is not None, "it is one"
+    assert model is not None, "a like: backend has a model"
     yield f"{backend.title}."
     if model.outage:
         yield f"Outage after the leader's machine is lost: {model.outage_words}."
         if model.derived:
-            yield "No document states it: it is its timeouts and an allowance for the election."
+            yield "This is an estimate, not a documented value: its timeouts plus time for an election."
     yield f"Source: {model.source}."
-    yield f"Left out: {model.lacks}."
+    yield f"Not modelled: {model.lacks}."
     if model.original:
-        yield f"Measured with the original: {model.original}"
+        yield f"Measured on the real system: {model.original}"
     yield ""
     yield from backend_table(backend).lines()

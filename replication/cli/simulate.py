@@ -26,7 +26,7 @@ fuzz_options = together(  # hidden options of ``fuzz``, accepted for compatibili
     "--side", type=click.Choice([family.value for family in Family]), help="Run this side only."
 )
 @click.option(
-    "--medians", is_flag=True, help="With --seeds: repeat the scenario itself, and never fuzz it."
+    "--medians", is_flag=True, help="With --seeds: repeat the scenario instead of fuzzing it."
 )
 @workers_option
 @click.option("--jobs", type=Workers(), hidden=True)  # alias of --workers, for compatibility
@@ -38,7 +38,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
     and faults are the same; network, disks and clocks are simulated. Equal seeds give equal
     histories, byte for byte.
 
-    If SCENARIO has a table [swarm], --seeds draws random scenarios, as `replication fuzz` does,
+    If SCENARIO has a table [swarm], --seeds generates random scenarios, as `replication fuzz` does,
     unless --medians or --control is given.
 
     \b
@@ -52,15 +52,15 @@ def simulate_command(side: str | None, **options: Any) -> None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
     repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
     if misplaced and repeats:
-        raise click.UsageError(f"{misplaced[0]} is for fuzzing, and excludes {repeats[0]}")
+        raise click.UsageError(f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}")
     if options["medians"] and options["seeds"] is None:
         raise click.UsageError("--medians needs --seeds A-B")
     if options["seeds"] is not None and not repeats and (misplaced or _draws(families, options)):
         from replication.cli.fuzz import fuzz
 
         click.echo(
-            "--seeds starts the fuzzer here, which draws random scenarios: `replication fuzz` is "
-            "the command for that. For medians of the scenario itself, add --medians.",
+            "--seeds starts the fuzzer here, which generates random scenarios; `replication fuzz` "
+            "is the command for that. For medians of the scenario itself, add --medians.",
             err=True,
         )
         fuzz(options["seeds"], families, options)
@@ -77,7 +77,7 @@ def simulate_command(side: str | None, **options: Any) -> None:
     real = sum(take_part(choice.scenario.plan, choice.families) for choice in chosen)
     if real and not options["quiet"]:
         lasts_s = chosen[0].scenario.plan.timing.duration_ns / 1e9
-        click.echo(f"a program takes real time: {real} x {lasts_s:g} s and more", err=True)
+        click.echo(f"external programs run in real time: at least {real} x {lasts_s:g} s", err=True)
 
     def run(wave: Sequence[Choice]) -> Iterator[RunFindings]:
         simulations = [

@@ -12,7 +12,7 @@ if TYPE_CHECKING:
 
 @click.command("systems")
 @click.option("--get", "names", metavar="NAMES", help="Download real databases; needs no root.")
-@click.option("--newest", is_flag=True, help="Their newest releases, from conda-forge.")
+@click.option("--newest", is_flag=True, help="With --get: the newest releases, from conda-forge.")
 def systems_command(names: str | None, newest: bool) -> None:
     """List the systems to compare, and which are installed.
 
@@ -33,7 +33,7 @@ def systems_command(names: str | None, newest: bool) -> None:
     from rich.console import Console
 
     if names is None and newest:
-        raise click.UsageError("--newest belongs to --get: --get redis --newest")
+        raise click.UsageError("--newest needs --get, as in: --get redis --newest")
     if names is None:
         _list(Console())
         return
@@ -52,17 +52,17 @@ def _list(console: "Console") -> None:
     backends = sorted(map(load_backend, installed_backends()), key=lambda backend: backend.name)
     for family in Family:
         table = Table(box=None, title=f"--{family}", title_justify="left", title_style="bold")
-        for heading in ("name", "system", "here", "memory of a node"):
+        for heading in ("name", "system", "status", "memory per node"):
             table.add_column(heading)
         for backend in backends:
             if backend.family is not family:
                 continue
             if backend.engine is None:
-                table.add_row(backend.name, backend.title, "part of replication")
+                table.add_row(backend.name, backend.title, "built in")
                 continue
             package = backend.engine.package
             place = packages.find(backend.name, package)
-            status = f"installed, {packages.version(package, place) or 'version not known'}"
+            status = f"installed, {packages.version(package, place) or 'version unknown'}"
             if place.missing:
                 status = f"replication systems --get {backend.name}"
             real = f"{backend.title} (real database)"
@@ -88,11 +88,11 @@ def _get(name: str, newest: bool, console: "Console") -> None:
 
     backend = load_backend(name)
     if backend.engine is None:
-        raise ConfigError([f"{name} comes with replication: there is nothing to get"])
+        raise ConfigError([f"{name} is built in: there is nothing to download"])
     package = backend.engine.package
     missing = {} if newest else packages.to_fetch(backend.name, package)
     if not missing and not newest:
-        console.print(f"{backend.title} is installed already.")
+        console.print(f"{backend.title} is already installed.")
         return
     with Progress(console=console, transient=True, disable=not console.is_terminal) as progress:
         if newest:
@@ -105,6 +105,6 @@ def _get(name: str, newest: bool, console: "Console") -> None:
             for step in packages.fetch(component, needed, debian):
                 progress.update(task, description=step, advance=1)
     place = packages.find(backend.name, package)
-    console.print(f"{backend.title} {packages.version(package, place)} is in {place.root}.")
+    console.print(f"{backend.title} {packages.version(package, place)} is installed in {place.root}.")
     side = backend.family.value
     console.print(f"Try it: replication run real-crash --side {side} --{side} {name}")

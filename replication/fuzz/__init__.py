@@ -3,7 +3,7 @@
     seeds      generates a scenario for each seed within ``[swarm]``, simulates and checks it
     campaign   aggregates the results, saves them to disk, and chooses the seeds to try first
     coverage   the faults, overlapping faults, states and message exchanges that a seed covered
-    shrinking  minimises a failing scenario; ``telling`` prints its timeline
+    shrinking  minimises a failing scenario; ``timeline`` prints its events
 
 ``replication.batch.workers`` decides where the simulations run.
 """

@@ -173,17 +173,17 @@ def journal(path: Path, campaign: Campaign, code: Mapping[str, str]) -> Iterator
         try:
             flock(file, LOCK_EX | LOCK_NB)
         except BlockingIOError:
-            raise ConfigError([f"{part}: another process is at this campaign"]) from None
+            raise ConfigError([f"{part}: another process is running this campaign"]) from None
         if intact_bytes := _take_up(part, campaign, code):
-            note = f"goes on: {campaign.done:,} of {campaign.size:,} simulations were done before"
+            note = f"resuming: {campaign.done:,} of {campaign.size:,} simulations are already done"
             file.truncate(intact_bytes)
             yield Journal(file, note)
         else:
             changed = "the code has changed: " if part.stat().st_size else ""
             campaign.first = _worth_first(path, part)
-            note = f"{changed}begins anew" if changed or campaign.first else ""
+            note = f"{changed}starting over" if changed or campaign.first else ""
             if campaign.first:
-                note += ", with the seeds that failed or reached the most"
+                note += ", with the seeds that failed or had the most coverage"
             file.truncate(0)
             opened = Journal(file, note)
             opened.add(Header(code, campaign.first, FORMAT))

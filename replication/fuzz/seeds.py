@@ -70,7 +70,7 @@ def draw_scenario(raw: Mapping[str, Any], name: str, seed: Seed) -> Tables:
     document = read_document(raw, problems)
     problems.raise_if_any()
     if document.workload.kind == "explicit":
-        message = 'operations that are listed cannot be drawn, expected "register"'
+        message = 'an explicit list of operations cannot be fuzzed, expected "register"'
         raise ConfigError([f"{name}: workload.kind: {message}"])
     first, *variations = map(int, str(seed).split("+"))
     drawn = _draw(raw, document, first)
@@ -374,7 +374,7 @@ def judge(simulated: Simulated) -> Failure | None:
     answered = {operation.key for operation in final if operation.outcome is Outcome.OK}
     for operation in final:
         if operation.key not in answered:
-            text = f"the final read of {operation.key} ended in {operation.error}"
+            text = f"the final read of {operation.key} failed with {operation.error}"
             return Failure("progress", text, operation.complete_ns)
     return None
 

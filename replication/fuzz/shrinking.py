@@ -180,7 +180,7 @@ class Shrunk:
     def toml(self) -> str:
         comment = "\n".join(
             (
-                f"{self.failure.check} is broken ({self.family.value} side, simulated).",
+                f"{self.failure.check} is violated ({self.family.value} side, simulated).",
                 "",
                 *self.story,
             )
@@ -219,7 +219,7 @@ def shrink_seed(
         interrupted = True
     best = search.best
     simulated, final_failure = _simulate(best, name, family)
-    assert final_failure is not None, "what was found to fail fails again with its seed"
+    assert final_failure is not None, "a failure is reproducible from its seed"
     if not final_failure.in_flight and final_failure.check in known_checks():
         # So that the file's exit code shows the failure.
         best = {**best, "expect": [{"side": family.value, "check": final_failure.check}]}
@@ -361,7 +361,7 @@ class _Search:
 
     def _reduce(self, parts_of: PartsOf, with_parts: WithParts) -> None:
         """Remove parts, in ever smaller pieces, until all that are left are needed (ddmin)."""
-        # Cheap to try, and worth a lot.
+        # Removing all parts is cheap to try, and saves the whole search if it works.
         if self._accept(with_parts(self.best, []), times=EMPTY_TIMES):
             return
         pieces = 2

@@ -33,7 +33,7 @@ def story(history: History, failure: Failure | None) -> list[str]:
             if failure.time_ns is None
             else f"{(failure.time_ns - start_ns) / MILLISECOND_NS:.1f} ms: "
         )
-        lines.append(f"{when}{failure.check} is broken. {failure.text}")
+        lines.append(f"{when}{failure.check} is violated. {failure.text}")
     return lines
 
 
@@ -82,7 +82,7 @@ def _operations(history: History) -> Iterator[Moment]:
             yield operation.invoke_ns, f"{operation.client} asks to {request}; the run ends first"
             continue
         if operation.phase is Phase.FINAL and operation.outcome is Outcome.OK:
-            yield operation.complete_ns, f"read back: {operation.key} holds {_seen(operation)}"
+            yield operation.complete_ns, f"final read: {operation.key} holds {_seen(operation)}"
             continue
         yield operation.invoke_ns, f"{operation.client} asks to {request}"
         yield operation.complete_ns, f"{operation.client}: {_answered(operation)} ({request})"
@@ -107,7 +107,7 @@ def _asked(operation: Operation) -> str:
 def _answered(operation: Operation) -> str:
     if operation.outcome is Outcome.OK:
         result = "" if operation.kind.is_write else f": {_seen(operation)}"
-        by = f", counting {', '.join(operation.replicas)}" if operation.replicas else ""
+        by = f", with the quorum {', '.join(operation.replicas)}" if operation.replicas else ""
         return f"ok from {operation.node}{by}{result}"
     return f"{operation.outcome.value} at {operation.node}: {operation.error}"
 

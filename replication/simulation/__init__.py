@@ -5,14 +5,14 @@ of history; only ``simulated`` distinguishes them. There is no real clock and no
 of actions, timed in integer nanoseconds, also drives asyncio, and all randomness comes from named
 streams of the seed. Equal arguments give equal histories, byte for byte, in every process.
 
-    execute    ``simulate``: one side of a plan
-    cluster    a ``replication.system.System`` backed by a ``World``
-    world      ``node`` (turns, timer) with ``effects`` (order, group commit), ``disk``, ``network``
-    loop       the queue of actions, and an asyncio event loop on top of it
-    probes     samples message latency
-    watching   checks a family's invariants at every step
-    recording  records which message caused which step, on request
-    retelling  replays a seed to trace the few steps that violated a guarantee
+    execute     ``simulate``: one side of a plan
+    cluster     a ``replication.system.System`` backed by a ``World``
+    world       ``node`` (turns, timer) with ``effects`` (order, group commit), ``disk``, ``network``
+    loop        the queue of actions, and an asyncio event loop on top of it
+    probes      samples message latency
+    invariants  checks a family's invariants at every step
+    recording   records which message caused which step, on request
+    isolation   gives each node its own copy of a ``Replica``'s module
 
 A virtual node follows ``replication.protocol`` as the real host does: a turn processes all inputs
 that have arrived and flushes once; no effect after a ``Persist`` is performed before the sync that

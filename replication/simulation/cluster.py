@@ -82,7 +82,7 @@ class VirtualCluster:
         return not_serving(members, await self.statuses(members))
 
     async def stop(self) -> None:
-        """There is nothing to stop: time ends with the run."""
+        """Do nothing: virtual nodes stop when the timeline does."""
 
     # Nodes.
 
@@ -95,7 +95,7 @@ class VirtualCluster:
     async def start_node(self, node: NodeId) -> Evidence:
         """Start a node that is down, which takes a while."""
         if self.is_running(node):
-            return Evidence(f"{node} runs already", False)
+            return Evidence(f"{node} was already running", False)
         again = " again" if self.world.nodes[node].life else ""
         started: asyncio.Future[None] = asyncio.get_running_loop().create_future()
         self.world.launch(node, partial(answer_to(started), None))
@@ -108,7 +108,7 @@ class VirtualCluster:
             return Evidence(f"{node} was not running", False)
         life = self.world.nodes[node].life
         lost = await self._do(self.world.nodes[node].kill)
-        message = f"{node} died (virtual process {life}); {lost} commits under way were lost"
+        message = f"{node} was killed (virtual process {life}); {lost} commits in flight were lost"
         return Evidence(message, True)
 
     async def cut_power(self, node: NodeId, *, torn: bool) -> list[Evidence]:
@@ -116,7 +116,7 @@ class VirtualCluster:
             return [Evidence(f"{node} was not running", False)]
         kill = partial(self.world.nodes[node].kill, lose_unsynced=True, torn=torn)
         lost = await self._do(kill)
-        return [Evidence(f"{node} died; {lost} commits that were not synced were lost", True)]
+        return [Evidence(f"{node} lost power; {lost} unsynced commits were lost", True)]
 
     async def terminate(self, node: NodeId) -> Evidence:
         """Shut a process down cleanly, resuming it if paused; a leader hands over first."""
@@ -124,24 +124,25 @@ class VirtualCluster:
         stopped: asyncio.Future[bool] = asyncio.get_running_loop().create_future()
         await self._do(lambda: self.world.stop(node, answer_to(stopped)))
         cleanly = await stopped
-        return Evidence(f"{node} ended cleanly" if cleanly else f"{node} died before", cleanly)
+        outcome = "shut down cleanly" if cleanly else "crashed before it could shut down"
+        return Evidence(f"{node} {outcome}", cleanly)
 
     async def wipe(self, node: NodeId) -> Evidence:
         records = await self._do(self.world.nodes[node].wipe)
-        return Evidence(f"{records} records of {node} are gone", records > 0)
+        return Evidence(f"{records} records of {node} were erased", records > 0)
 
     async def pause(self, node: NodeId) -> Evidence:
         if not self.is_up(node):
-            state = "stopped already" if self.is_running(node) else "not running"
+            state = "already paused" if self.is_running(node) else "not running"
             return Evidence(f"{node} was {state}", False)
         self.world.nodes[node].pause()
-        return Evidence(f"{node} was stopped", True)
+        return Evidence(f"{node} was paused", True)
 
     async def resume(self, node: NodeId) -> Evidence:
         if self.is_up(node) or not self.is_running(node):
             return Evidence(f"{node} was not paused", True)
         await self._do(partial(self.world.resume, node))
-        return Evidence(f"{node} went on", True)
+        return Evidence(f"{node} was resumed", True)
 
     # Links, clocks and disks.
 
@@ -168,7 +169,7 @@ class VirtualCluster:
 
     def refused_write(self, node: NodeId) -> Evidence:
         """Report a refused write if the node is down: virtual processes exit for no other cause."""
-        return Evidence(f"{node} ended: a write was refused", not self.is_running(node))
+        return Evidence(f"{node} exited: its disk refused a write", not self.is_running(node))
 
     # Inspection.
 
@@ -233,7 +234,7 @@ class VirtualCluster:
             call.open = False
         if isinstance(result, OperationError):
             raise result
-        assert isinstance(result, control_pb2.CommandResponse), "a command gets its response"
+        assert isinstance(result, control_pb2.CommandResponse), "a command returns a CommandResponse"
         return result
 
 

@@ -60,7 +60,7 @@ class Disk:
 
         Raises DiskFull, having written nothing.
         """
-        assert not self._in_flight, "one sync at a time"
+        assert not self._in_flight, "only one sync is in flight at a time"
         if self.full:
             raise DiskFull
         self._in_flight = persists

@@ -173,7 +173,7 @@ class VirtualPerformer:
 
     def _reply(self, effect: Reply, leave_ns: int) -> None:
         call = self._calls.pop(effect.request_id, None)
-        assert call is not None, f"request {effect.request_id} is answered, and was answered before"
+        assert call is not None, f"request {effect.request_id} is answered twice"
         if self._node.watcher is not None:
             self._node.watcher.replied(self._node.name, call.body, effect.result)
         call.answer(call, leave_ns, effect.result)

@@ -94,6 +94,8 @@ def simulate(
     finally:
         if collecting:
             gc.enable()
+    if recorder is not None:
+        recorder.core_failed = cluster.broken is not None
     broken = None
     if (failure := cluster.broken) is not None:
         broken = Broken(cluster.broken_ns, failure.node, failure.words, failure.where)
@@ -121,7 +123,7 @@ def make_world(
         disk=replace(sim_settings.disk, sync=sim_settings.disk.sync and plan.sync != "off"),
     )
     if recorder is not None:
-        assert backend.create is not None, "real databases were refused"
+        assert backend.create is not None, "real databases are never simulated"
         backend = replace(backend, create=recorder.around(backend.create))
     spec = ClusterSpec(backend, choice.settings, plan.nodes, plan.spares)
     invariants_path = backend.model.backend if backend.model else choice.path
@@ -174,12 +176,12 @@ def refuse(plan: Plan, families: Sequence[Family]) -> None:
     for family in families:
         backend = load_backend(plan.backends[family].path)
         if backend.system is not None:
-            problems.append(f"{backend.title} is a program, with a time of its own: no simulation")
+            problems.append(f"{backend.title} cannot be simulated: it runs in real time")
         elif backend.engine is not None:
-            problems.append(f"{backend.name} is a real database: no simulation")
+            problems.append(f"{backend.name} cannot be simulated: it is a real database")
         elif backend.hosted:
-            problems.append(f"{backend.name} runs code of its own on an event loop: no simulation")
+            problems.append(f"{backend.name} cannot be simulated: it runs its own event loop")
         elif backend.fixed_members and plan.spares:
-            problems.append(f"{backend.name} has the same members for ever: no node joins it")
+            problems.append(f"{backend.name} has a fixed membership: nodes cannot join it")
     if problems:
         raise ConfigError([f"{plan.name}: {problem}" for problem in problems])

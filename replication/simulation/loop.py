@@ -53,7 +53,7 @@ class Timeline:
         try:
             while heap and heap[0][0] <= until_ns:
                 when_ns, _, action, argument = heappop(heap)
-                assert when_ns >= self.now_ns, "time does not go back"
+                assert when_ns >= self.now_ns, "virtual time never decreases"
                 self.now_ns = when_ns
                 done += 1
                 action(argument)
@@ -96,7 +96,7 @@ class VirtualLoop:
             task: asyncio.Task[T] = self.create_task(main)
             task.add_done_callback(lambda _: self._timeline.after(0, _stop))
             while not task.done():
-                assert self._timeline.heap, "somebody waits for what never happens"
+                assert self._timeline.heap, "deadlock: a task waits, but no action is scheduled"
                 try:
                     self._timeline.run(self._timeline.now_ns + STRETCH_NS)
                 except _Stopped:
@@ -203,11 +203,11 @@ def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
         if frame is None:
             return
         if steps == before:
-            raise TimeoutError("this step does not end; is there an endless loop?")
+            raise TimeoutError("this step does not end; is there an infinite loop?")
         if stalls > 1:
             raise TimeoutError(
-                "the replicas have so much to do that time stands still; does each message cause "
-                "more messages, or a timer the next one at once?"
+                "the replicas are so busy that virtual time barely advances; does each message "
+                "cause more messages, or does a timer fire again immediately?"
             )
 
     handler = signal.signal(signal.SIGVTALRM, look)

@@ -80,13 +80,13 @@ class VirtualNode:
 
     def start(self) -> None:
         """Start a process on the contents of the disk."""
-        assert not self.alive, f"{self.name} runs already"
+        assert not self.alive, f"{self.name} is already running"
         self.life += 1
         self.alive = True
         self._forget()
         self._observe(event_pb2.NodeStarted(recovered_records=self.disk.records))
         spec, rng = self._world.spec, stream(self._world.seed, f"node:{self.name}:{self.life}")
-        assert spec.backend.create is not None, "real databases were refused"
+        assert spec.backend.create is not None, "real databases are never simulated"
         membership = Membership(self.name, spec.nodes)
         core = self.core = spec.backend.create(membership, spec.settings, rng)
         self._performer = VirtualPerformer(self)
@@ -108,8 +108,8 @@ class VirtualNode:
 
         Waiting clients see a broken connection; peers are not notified.
         """
-        assert self.alive, f"{self.name} does not run"
-        assert self._performer is not None, "a living node has a performer"
+        assert self.alive, f"{self.name} is not running"
+        assert self._performer is not None, "a running node has an effect queue"
         self.alive = False
         self.paused = False
         self.core = None
@@ -134,14 +134,14 @@ class VirtualNode:
 
     def wipe(self) -> int:
         """Replace the disk by an empty one while no process runs; return how many pairs it held."""
-        assert not self.alive, "a running node's disk is not replaced"
+        assert not self.alive, "only a stopped node's disk can be wiped"
         if self.watcher is not None:
             self.watcher.stopped(self.name, wiped=True)
         return self.disk.wipe()
 
     def pause(self) -> None:
         """Pause the process; time and the network continue, and inputs queue up."""
-        assert self._performer is not None, "a living node has a performer"
+        assert self._performer is not None, "a running node has an effect queue"
         self.paused = True
         self._paused_ns = self.timeline.now_ns
         self._performer.frozen = True
@@ -151,7 +151,7 @@ class VirtualNode:
 
         Returns how long it was paused.
         """
-        assert self._performer is not None, "a living node has a performer"
+        assert self._performer is not None, "a running node has an effect queue"
         self.paused = False
         self._resumed = True
         self._performer.thaw()
@@ -172,15 +172,15 @@ class VirtualNode:
 
     def exit(self) -> None:
         """End the process cleanly: everything that was written is synced."""
-        assert self._performer is not None, "a living node has a performer"
-        self._observe(event_pb2.NodeStopping(reason="told to stop"))
+        assert self._performer is not None, "a running node has an effect queue"
+        self._observe(event_pb2.NodeStopping(reason="shutdown requested"))
         self._performer.finish()
         self.kill()
 
     @property
     def idle(self) -> bool:
         """Whether no operation, message or write is pending."""
-        assert self._performer is not None, "a living node has a performer"
+        assert self._performer is not None, "a running node has an effect queue"
         return not (self.calls or self._frames or self._performer.syncing)
 
     # For probes.
@@ -199,7 +199,7 @@ class VirtualNode:
 
     def after_writes(self, call: Callable[[], None]) -> None:
         """Run ``call`` once all writes made so far are durable, in order with the effects."""
-        assert self._performer is not None, "a living node has a performer"
+        assert self._performer is not None, "a running node has an effect queue"
         self._performer.after_writes(call)
 
     def disk_failed(self) -> None:
@@ -268,7 +268,7 @@ class VirtualNode:
         if self.paused:
             return
         core = self.core
-        assert core is not None, "a living node has a core"
+        assert core is not None, "a running node has a core"
         settings = self._settings
         instant = self.clock.instant(self.timeline.now_ns)
         due = self._wake_ns is not None and self._wake_ns <= instant.monotonic_ns

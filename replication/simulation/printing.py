@@ -83,7 +83,7 @@ class Printer:
             return type(body).__name__, [
                 (attr, self.text(getattr(body, attr), attr)) for attr in names
             ]
-        assert isinstance(body, Message), "nodes send these"
+        assert isinstance(body, Message), "a message is a msgspec or protobuf message"
         name = type(body).__name__
         if "kind" in body.DESCRIPTOR.oneofs_by_name and (kind := body.WhichOneof("kind")):
             name, body = kind, getattr(body, kind)

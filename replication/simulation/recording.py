@@ -75,6 +75,7 @@ class Recorder:
         self.printer = Printer()
         self.now_ns: Callable[[], int] = lambda: 0  # virtual time
         self.count = 0
+        self.core_failed = False  # whether an exception in a core ended the run
         self.nodes: list[NodeId] = []
         self.cores: dict[NodeId, _Recorded] = {}  # the latest core of each node
         self._messages: OrderedDict[tuple[int, str], Message] = OrderedDict()
@@ -192,7 +193,7 @@ class _Recorded:
             recorder.count, recorder.now_ns(), self._node, took, timers, starts
         )
         recorder.count += 1
-        assert recorder.most is None or recorder.count <= recorder.most, "enough was seen"
+        assert recorder.most is None or recorder.count <= recorder.most, "the step limit is reached"
         recorder.steps.append(step)
         effects = call() if step.number not in recorder.looks else self._looked(step, call)
         self._note(step, effects)
@@ -209,7 +210,7 @@ class _Recorded:
                 step.answers.append(recorder.message(self._node, "", effect.result))
             elif type(effect) is Observe and effect.event.HasField("role_changed"):
                 changed = event_record(effect.event)[1]
-                verb = {"leader": "leads", "candidate": "stands in"}.get(changed["role"])
+                verb = {"leader": "leads", "candidate": "is a candidate in"}.get(changed["role"])
                 step.role = f"{verb} term {changed['term']}" if verb else ""
         if self._replica:
             self.holds(step)

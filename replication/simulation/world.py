@@ -100,7 +100,7 @@ class World:
         self._down_until_ns = {name: array("q", [0] * len(self.nodes)) for name in self.nodes}
 
     def _link(self, name: NodeId, peer: NodeId) -> VirtualLink:
-        assert peer != name, f"{name} sends to itself"
+        assert peer != name, f"{name} sends a message to itself"
         replays = self.settings.network.replay > 0
         deliver = partial(self._remember, peer) if replays else self.nodes[peer].take_frame
         if self.carry is not None:

@@ -6,6 +6,7 @@ from dataclasses import replace
 from replication.analysis import phrases
 from replication.analysis.findings import SideFindings, Witness
 from replication.analysis.objects.calls import first_sentence
+from replication.errors import Indefinite, NotLeader, QuorumTimeout
 from replication.history import History, NodeEvent, Operation, Outcome, Phase
 from replication.trace.selection import Focus, News
 
@@ -31,7 +32,7 @@ def focuses(
         leaders = [event for event in history.events if _role(event) == "leader"][:2]
         if len(leaders) > 1:
             first, second = leaders
-            plain.headline = f"{second.node} took the lead although {first.node} led"
+            plain.headline = f"{second.node} became leader although {first.node} was leader"
         return [_led(history, leaders, plain)]
     if about == "stale-reads" and side.staleness.worst:
         by_index = {op.index: op for op in history.operations}
@@ -90,7 +91,7 @@ def _read(history: History, proof: Sequence[Operation], plain: Focus) -> Focus:
     )
     if wrong.phase is Phase.FINAL:
         headline = f"{missed_text} was acknowledged and is lost" + (
-            f": {returned_text} is there" if returned_text else ""
+            f": {returned_text} is stored instead" if returned_text else ""
         )
     elif not missed:
         if anomaly := _oddly(history, wrong):
@@ -113,18 +114,18 @@ def _read(history: History, proof: Sequence[Operation], plain: Focus) -> Focus:
 def _oddly(history: History, read: Operation) -> str:
     """Return a phrase for a read anomaly other than staleness; "" if there is none."""
     if len(read.live) != 1:
-        return " at once" if read.live else ""
+        return " as siblings" if read.live else ""
     [seen] = read.live
     write = next((op for op in history.operations if op.write_id == seen.write_id), None)
     if write is None:
-        return ", which nobody wrote"
+        return ", which no client wrote"
     if write.key != read.key:
         return f" of {read.key}, which was written to {write.key}"
     if write.outcome is Outcome.FAIL:
         return ", whose write had failed"
     if write.invoke_ns >= _end(read):
         return " before it was written"
-    return " with another value" if write.value != seen.value else ""
+    return " with a different value" if write.value != seen.value else ""
 
 
 def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
@@ -133,7 +134,7 @@ def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
     of_key = [op for op in history.operations if op.key == write.key and op.write_id]
     return replace(
         plain,
-        headline=f"⟦{missed}⟧ vanished",
+        headline=f"⟦{missed}⟧ was lost",
         until_ns=history.settle_end_ns,
         operations=of_key,
         versions={missed: "missed"},
@@ -194,19 +195,43 @@ def _served(history: History, about: str, plain: Focus) -> list[Focus]:
     load = [operation for operation in load if not operation.is_preload]
     requests = [op for op in load if op.kind.is_write in kinds] or load
     unserved = [op for op in requests if op.outcome is not Outcome.OK]
-    if any("no leader is known" in (op.message or "") for op in unserved):
+    if any(_found_no_leader(history, op) for op in unserved):
         return [_split(history, plain)]
     # Prefer timeouts: a broken connection does not indicate a bug.
-    timed_out = [op for op in unserved if "in time" in (op.message or "")] or unserved
+    timed_out = [op for op in unserved if _has_timed_out(history, op)] or unserved
     if not timed_out:
         longest = max(requests, key=lambda op: _end(op) - op.invoke_ns, default=None)
         return [] if longest is None else [_asked(history, longest, plain)]
     result = []
     for op in timed_out[:4]:
         action = f"write ⟦{op.write_id}⟧" if op.kind.is_write else f"read {op.key}"
-        headline = f"{op.client} asked to {action}, and was not served"
+        headline = f"{op.client} tried to {action} and was not served"
         result.append(_asked(history, op, replace(plain, headline=headline, unserved=True)))
     return result
+
+
+def _found_no_leader(history: History, operation: Operation) -> bool:
+    """Return whether an operation was rejected by a node that knew of no leader."""
+    if operation.error != NotLeader.__name__:
+        return False
+    for event in reversed(history.events):
+        is_earlier = event.node == operation.node and event.time_ns <= _end(operation)
+        if is_earlier and event.name in ("role_changed", "node_started"):
+            return not event.fields.get("leader")
+    return True
+
+
+def _has_timed_out(history: History, operation: Operation) -> bool:
+    """Return whether an operation timed out, as opposed to losing its connection in a crash."""
+    if operation.error != Indefinite.__name__:
+        return operation.error == QuorumTimeout.__name__
+    return not any(
+        fault.takes_down
+        and operation.node in fault.nodes
+        and fault.injected_ns is not None
+        and operation.invoke_ns <= fault.injected_ns <= _end(operation)
+        for fault in history.faults
+    )
 
 
 def _spread(history: History, plain: Focus) -> Focus:
@@ -250,7 +275,7 @@ def _failed(history: History, causes: Sequence[str]) -> Focus:
     problem = history.problems[0]
     until_ns = max([history.settle_end_ns, *(event.time_ns for event in history.events)])
     plain = Focus(problem, problem, [*causes], until_ns)
-    return replace(plain, failed=True) if " failed after " in problem else _split(history, plain)
+    return replace(plain, failed=True, fallback=_split(history, plain))
 
 
 def _split(history: History, plain: Focus) -> Focus:
@@ -321,28 +346,31 @@ def _role(event: NodeEvent) -> str:
 def _news(history: History, focus: Focus) -> Iterator[News]:
     """Yield crashes, partitions and leader changes during the focus or in effect at its start."""
     start_ns = min((op.invoke_ns for op in focus.operations), default=0)
-    items, lasting = [], {"is cut off"}
+    items = []
     for fault in history.faults:
         if fault.injected_ns is None or not (fault.takes_down or fault.kind == "partition"):
             continue
-        down = fault.takes_down or None
+        down = fault.takes_down
         for node in fault.nodes:
-            items.append(News(fault.injected_ns, node, "dies" if down else "is cut off", down))
+            if down:
+                items.append(News(fault.injected_ns, node, "crashes", down))
+            else:
+                items.append(News(fault.injected_ns, node, "is isolated", kind="isolated"))
             if fault.healed_ns is not None and not down:  # a restart is a step of its own
-                items.append(News(fault.healed_ns, node, "is back"))
+                items.append(News(fault.healed_ns, node, "is reconnected"))
             if down and fault.injected_ns < start_ns < (fault.healed_ns or focus.until_ns):
                 yield News(0, node, "is down", down)
     for event in history.events:
         if _role(event) == "leader":
-            items.append(News(event.time_ns, event.node, f"leads term {event.number('term')}"))
-            lasting.add(items[-1].words)
+            text = f"leads term {event.number('term')}"
+            items.append(News(event.time_ns, event.node, text, kind="elected"))
     items.sort(key=_time)
     before = {item.node: item for item in items if item.at_ns < start_ns}  # latest per node
     yield from (
-        before[node] for node in before if node in focus.nodes and before[node].words in lasting
+        before[node] for node in before if node in focus.nodes and before[node].kind
     )
     inside = [item for item in items if start_ns <= item.at_ns <= focus.until_ns]
-    own = [item for item in inside if item.node in focus.nodes or item.words.startswith("leads")]
+    own = [item for item in inside if item.node in focus.nodes or item.kind == "elected"]
     yield from own[-NEWS_MAX:]
 
 

@@ -26,6 +26,8 @@ def retell(
     first = Recorder([*keys], most=most)
     if not run(first):
         return None
+    if not first.core_failed:
+        focuses = [focus.fallback or focus for focus in focuses]
     steps = [*first.steps]
     selections = [choose(steps, focus) for focus in focuses]
     sizes = {
@@ -42,12 +44,22 @@ def retell(
     return index, _Picture(second, selection, focus, len(steps)).trace(acknowledge)
 
 
+def _reads_in(response: object) -> Sequence[storage_pb2.GetResponse]:
+    """Return the read results in a response; empty for an error or a write's acknowledgement."""
+    if isinstance(response, storage_pb2.GetResponse):
+        return [response]
+    return getattr(response, "reads", ())
+
+
 class _Picture:
+    """Turns the selected steps into the rows and arrows of a trace."""
+
     def __init__(self, recorder: Recorder, story: Story, focus: Focus, steps: int) -> None:
         self.recorder, self.story, self.focus, self.steps = recorder, story, focus, steps
         self.places: dict[int, int] = {}  # step -> row
         self.arrows: list[Arrow] = []
         self.heard: set[tuple[str, str, bytes]] = set()
+        self.read_results: set[int] = set()  # indexes of the arrows that return a read's result
 
     def trace(self, acknowledge: int) -> Trace:
         focus = self.focus
@@ -59,7 +71,7 @@ class _Picture:
             if lost != requested:
                 focus.causes = [f"⟦{lost}⟧ was based on {requested}.", *focus.causes]
             focus.versions = {lost: "missed", kept: "found"}
-            focus.headline = f"⟦{lost}⟧ vanished: ⟦{kept}⟧ took its place, and had not read it"
+            focus.headline = f"⟦{lost}⟧ was lost: the concurrent write ⟦{kept}⟧ overwrote it"
             news = []
         timeline: list[Step | News] = sorted(
             [*self.story.steps, *news],
@@ -77,14 +89,14 @@ class _Picture:
         if self.story.dropped is not None:
             rows[-1].label = f"drops ⟦{self.story.dropped[0]}⟧"
             rows[-1].words += f", and {rows[-1].label}"
-        wrong = [
-            arrow
-            for arrow in self.arrows
+        wrong = {
+            index: arrow
+            for index, arrow in enumerate(self.arrows)
             if arrow.kind == "answer" and arrow.since == len(rows) - 1
-        ]
-        for arrow in wrong:
+        }
+        for index, arrow in wrong.items():
             arrow.kind = "wrong"
-            if arrow.words[0] == "⟦" or arrow.words == "nothing":
+            if index in self.read_results:
                 arrow.words = f"answers {arrow.words}"
         groups = self._groups(acknowledge)
         columns = [*dict.fromkeys(name for _, _, names in groups for name in names)]
@@ -109,16 +121,21 @@ class _Picture:
         look = self.recorder.looks.get(step.number) or Look()
         row = Row(step.at_ns, step.node, f"{step.node} starts", state=look.state, code=look.code)
         row.changes = differences(look.before, look.after, self.focus.key)
+        node_is_subject = True  # of ``row.words``
         if step.starts:
             row.down, row.label = False, "starts"
         elif step.took is None:
             timers = " and ".join(step.timers)
-            row.label = f"timer {timers}" if timers else "waited in vain"
+            row.label = f"timer {timers}" if timers else "timeout"
             row.words = (
-                f"{step.node}'s timer {timers} rings" if timers else f"{step.node} waited in vain"
+                f"{step.node}'s timer {timers} fires"
+                if timers
+                else f"{step.node} wakes up on a timeout"
             )
+            node_is_subject = not timers
         else:
             row.words = self._arrival(step, step.took, place, row)
+            node_is_subject = step.took.sender in self.recorder.nodes
         actions = []
         if step.role:
             row.label = step.role
@@ -130,12 +147,14 @@ class _Picture:
         for answer in step.answers:
             if answer.receiver and (not clients or answer.receiver in clients):
                 text = self._answered(answer)
-                verb = "tells" if isinstance(answer.body, OperationError) else "answers"
+                verb = "returns an error to" if isinstance(answer.body, OperationError) else "answers"
                 actions.append(f"{verb} {answer.receiver}: {text}")
+                if _reads_in(answer.body):
+                    self.read_results.add(len(self.arrows))
                 self.arrows.append(Arrow(step.node, answer.receiver, text, place, place, "answer"))
         if actions:
-            is_of_node = row.words.startswith(f"{step.node} ")
-            row.words += (", and " if is_of_node else f"; {step.node} ") + ", and ".join(actions)
+            separator = ", and " if node_is_subject else f"; {step.node} "
+            row.words += separator + ", and ".join(actions)
         return row
 
     def _arrival(self, step: Step, took: Message, place: int, row: Row) -> str:
@@ -149,11 +168,11 @@ class _Picture:
         self.arrows.append(
             Arrow(took.sender, step.node, self._short(kind, row.content), source, place)
         )
-        text = f"{step.node} gets {kind} from {took.sender}"
+        text = f"{step.node} receives {kind} from {took.sender}"
         delivery = step.node, took.sender, took.content
         again = delivery in self.heard
         self.heard.add(delivery)
-        return f"{text} once more" if again else text
+        return f"{text} again" if again else text
 
     def _short(self, kind: str, content: Iterable[tuple[str, str]]) -> str:
         """Return a message's name, with the versions under investigation that it carries."""
@@ -164,7 +183,7 @@ class _Picture:
     def _asked(self, body: StorageRequest) -> str:
         if is_read(body):
             return "read"
-        assert not isinstance(body, storage_pb2.GetRequest), "it would be a read"
+        assert not isinstance(body, storage_pb2.GetRequest), "a GetRequest is a read"
         verb = "delete" if isinstance(body, storage_pb2.DeleteRequest) else "write"
         first, count = body.write_id, len(keys_of(body))
         numbers = range(first.sequence, first.sequence + count)
@@ -174,7 +193,7 @@ class _Picture:
         body = answer.body
         if isinstance(body, OperationError):
             return cut(str(body))
-        reads = [body] if isinstance(body, storage_pb2.GetResponse) else getattr(body, "reads", ())
+        reads = _reads_in(body)
         if not reads:
             return "done"
         versions = [version for read in reads for version in read.versions if not version.tombstone]
@@ -222,7 +241,7 @@ class _Picture:
         few = len(wrote) < acknowledge
         for arrow in self.arrows if few else ():
             if (arrow.sender, arrow.receiver, arrow.kind) == (write.node, write.client, "answer"):
-                arrow.kind, arrow.words = "early", "done: too early"
+                arrow.kind, arrow.words = "early", "acknowledged too early"
         label = f"only {len(wrote)} of W = {acknowledge} had" if few else "acknowledged"
         return [
             (f"{label} ⟦{missed}⟧", "early" if few else "missed", wrote),

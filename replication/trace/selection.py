@@ -12,6 +12,7 @@
 from collections import Counter, defaultdict
 from collections.abc import Iterable, Iterator, Sequence
 from dataclasses import dataclass, field
+from typing import Literal
 
 from replication.history import Operation
 from replication.history.steps import Message, Step
@@ -30,6 +31,7 @@ class News:
     node: str
     words: str
     down: bool | None = None  # whether the node is down from then on; None: unchanged
+    kind: Literal["", "isolated", "elected"] = ""  # set if the effect outlasts the event
 
 
 @dataclass(slots=True)
@@ -50,6 +52,7 @@ class Focus:
     unserved: bool = False  # a request was not served, so steps without effect are shown too
     failed: bool = False  # the last recorded step raised an exception
     endless: bool = False  # one event caused an unbounded cascade of steps
+    fallback: "Focus | None" = None  # replaces this focus if no core fails in the replay
 
 
 @dataclass(slots=True)

@@ -26,15 +26,15 @@ def plural(amount: int, singular: str, many: str | None = None) -> str:
 # Templates for events whose description varies only in its field values.
 _SENTENCES = {
     "snapshot_taken": "takes a snapshot at index {index} ({bytes} bytes)",
-    "snapshot_installed": "installs a snapshot of {sender} at {index}, {bytes} bytes",
-    "hint_expired": "gives up a hint for {target}",
-    "hint_refused": "takes no hint for {target}: {reason}",
-    "tombstone_purged": "forgets the delete of {key}",
-    "writes_mixed": "warns of plain writes beside compare-and-set of {key}",
-    "proposal_recovered": "completes {write_id} of {key}, which was left half done",
+    "snapshot_installed": "installs a snapshot from {sender} at index {index} ({bytes} bytes)",
+    "hint_expired": "discards an expired hint for {target}",
+    "hint_refused": "refuses a hint for {target}: {reason}",
+    "tombstone_purged": "purges the tombstone of {key}",
+    "writes_mixed": "warns that plain writes and compare-and-set are mixed on {key}",
+    "proposal_recovered": "completes the unfinished proposal {write_id} of {key}",
     "peer_suspected": "suspects {peer}",
-    "peer_trusted": "trusts {peer} again",
-    "suspicion_raised": "suspects {peer} on the word of {by}",
+    "peer_trusted": "no longer suspects {peer}",
+    "suspicion_raised": "suspects {peer}, as reported by {by}",
     "node_stopping": "stops: {reason}",
 }
 
@@ -52,12 +52,12 @@ def event(told: NodeEvent) -> str:
         case "role_changed" if fields["role"]:
             role, leader = fields["role"].replace("_", "-"), fields["leader"]
             if role == "leader":
-                return f"leads {term}"
+                return f"becomes leader {term}"
             follows = f", following {leader}" if leader not in (None, "", told.node) else ""
             return f"{role} {term}{follows}" if fields["term"] else role
         case "election_started":
             silence = duration_ns(told.number("silence_ns"))
-            campaign = "asks who would vote for it" if fields["pre_vote"] else "stands for election"
+            campaign = "starts a pre-vote" if fields["pre_vote"] else "starts an election"
             return f"{campaign} {term}, after {silence} without a leader"
         case "vote_cast":
             voter = "would vote" if fields["pre_vote"] else "votes"
@@ -68,8 +68,8 @@ def event(told: NodeEvent) -> str:
         case "log_truncated":
             dropped = plural(told.number("entries"), "log entry", "log entries")
             write_ids = [str(write.get("write_id")) for write in fields["acknowledged"] or ()]
-            lost = f", acknowledged ones among them: {listed(write_ids)}" if write_ids else ""
-            return f"drops {dropped} from index {fields['from_index']} on{lost}"
+            lost = f", including acknowledged writes: {listed(write_ids)}" if write_ids else ""
+            return f"truncates {dropped} from index {fields['from_index']} on{lost}"
         case "replication_changed":
             records = plural(told.number("lag_entries"), "record")
             standby_state = f"{fields['standby']} {fields['state']}"
@@ -78,24 +78,24 @@ def event(told: NodeEvent) -> str:
             )
         case "acknowledgement_changed":
             count = told.number("standbys")
-            waits = f"waits for {plural(count, 'standby')}" if count else "acknowledges alone"
-            return f"{waits} from here on: {fields['reason']}"
+            waits = f"waits for {plural(count, 'standby')}" if count else "waits for no standby"
+            return f"{waits} from now on: {fields['reason']}"
         case "lease_changed":
             reason = f" ({fields['reason']})" if fields["reason"] else ""
             return f"{'holds' if fields['held'] else 'loses'} its lease {term}{reason}"
         case "leadership_transfer":
-            transfer = "gives up handing" if fields["given_up"] else "hands"
-            return f"{transfer} its leadership over to {fields['to']} {term}"
+            transfer = "aborts the transfer of" if fields["given_up"] else "transfers"
+            return f"{transfer} leadership to {fields['to']} {term}"
         case "range_split":
             first = fields["first_key"] or "the first key"
-            return f"divides the keys from {first} on at {fields['at']}"
+            return f"splits the range starting at {first} at {fields['at']}"
         case "siblings_created":
-            return f"holds siblings {key}, and neither is newer: {_named(fields['versions'])}"
+            return f"stores concurrent siblings {key}: {_named(fields['versions'])}"
         case "siblings_resolved":
-            return f"lets {fields['resolved_by']} replace {_named(fields['dropped'])} {key}"
+            return f"replaces {_named(fields['dropped'])} {key} with {fields['resolved_by']}"
         case "version_dropped":
             loser, winner = fields["dropped"] or {}, fields["winner"] or {}
-            return f"lets {winner.get('write_id')} win over {loser.get('write_id')} {key}"
+            return f"discards {loser.get('write_id')} {key} in favour of {winner.get('write_id')}"
         case "siblings_excessive":
             action = "refuses a write" if fields["refused"] else "warns of many siblings"
             return f"{action} {key}: there are {fields['siblings']}"
@@ -106,24 +106,24 @@ def event(told: NodeEvent) -> str:
             lacked = listed(fields["write_ids"] or ["nothing"])
             return f"gets {lacked} from {fields['peer']} by anti-entropy"
         case "hint_stored":
-            hint_role = "stands in for" if fields["stand_in"] else "keeps a hint for"
+            hint_role = "is the fallback node for" if fields["stand_in"] else "stores a hint for"
             return f"{hint_role} {fields['target']}: {fields['key']}"
         case "hints_delivered":
             return f"delivers {plural(told.number('hints'), 'hint')} to {fields['target']}"
         case "delete_undone":
-            return f"takes a deleted value {key} back: {_named([fields['version'] or {}])}"
+            return f"resurrects a deleted value {key}: {_named([fields['version'] or {}])}"
         case "suspicion_refuted":
-            dead = "taken for dead" if fields["was_dead"] else "suspected"
+            dead = "declared dead" if fields["was_dead"] else "suspected"
             return f"hears from {fields['peer']}, {'falsely ' if fields['same_life'] else ''}{dead}"
         case "incarnation_learned" if told.node == fields["peer"]:
-            return f"hears that it is suspected, and lives in incarnation {fields['incarnation']}"
+            return f"learns that it is suspected, and refutes it with incarnation {fields['incarnation']}"
         case "configuration_changed" if fields["voters"] or fields["learners"]:
             members = [*(fields["voters"] or ()), *(fields["learners"] or ())]
-            return f"goes by the members {listed(members)}"
+            return f"adopts the membership {listed(members)}"
         case "ring_changed":
             coming = listed(fields["next_members"]) if fields["next_members"] else ""
-            moving = f", which hand over to {coming}" if coming else ""
-            return f"goes by ring {fields['epoch']} of {listed(fields['members'])}{moving}"
+            moving = f", handing over to {coming}" if coming else ""
+            return f"adopts ring {fields['epoch']} of {listed(fields['members'])}{moving}"
         case "partitions_moved":
             keys = plural(told.number("keys"), "key")
             return f"has received {fields['partitions']} partitions with {keys}"

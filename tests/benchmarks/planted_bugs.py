@@ -50,7 +50,7 @@ def family_of(protocol: str) -> Family:
 
 def swarm_of(scenario: str, protocol: str, mistake: str) -> Mapping[str, Any]:
     """Return the scenario with the mistake in the place of the protocol, and set like it."""
-    side, path = family_of(protocol).value, f"tests.support.{mistake}"
+    side, path = family_of(protocol).value, f"tests.support.faulty.{mistake}"
     raw = load_scenario(scenario, [f"cluster.{side}={path}"]).plan.scenario
     drawn = {load_backend(path).name: raw["swarm"].get(side, {}).get(protocol, {})}
     return {**raw, "swarm": {**raw["swarm"], side: drawn}}

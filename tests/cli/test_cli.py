@@ -1,16 +1,21 @@
 """The command line: what a person types, what it answers, how it ends."""
 
 import json
+import os
 import subprocess
 import sys
+from importlib import import_module
 from pathlib import Path
+from pkgutil import iter_modules
 from types import SimpleNamespace
 
 import click
 import pytest
 from click.testing import CliRunner
 
-from replication.cli import COMMANDS, HASH_SEED, ExitCode, LazyGroup, main, run
+from replication import cli
+from replication.cli import COMMANDS, GROUPS, HASH_SEED, ExitCode, LazyGroup, main, run
+from replication.cli.scenarios import FEATURED_SCENARIOS
 from replication.report.run_directory import create, write_reports
 from tests.support.findings_sample import leader_crash
 
@@ -70,6 +75,83 @@ def test_every_command_says_in_one_line_what_it_does() -> None:
         assert not command.get_short_help_str(room).endswith("..."), words
 
 
+def test_help_lists_the_commands_in_groups_with_their_own_summaries() -> None:
+    result = CliRunner().invoke(main, ["--help"], terminal_width=78)
+    lines = result.stdout.splitlines()
+    first = lines.index("Compare systems:")
+    listed = [" ".join(line.split()) for line in lines[first : lines.index("  First steps:")] if line]
+    visible = {path[0]: command for path, command in commands() if len(path) == 1}
+    expected = []
+    for heading, entries in GROUPS.items():
+        expected.append(f"{heading}:")
+        expected += [f"{name} {visible.pop(name).get_short_help_str()}" for name, *_ in entries]
+    assert listed == expected
+    assert not visible
+    assert [line.split()[0] for line in (listed[1], *listed[-2:])] == ["compare", "record", "publish"]
+    assert max(map(len, lines)) <= 80
+
+
+def test_every_command_that_a_module_defines_is_in_the_table() -> None:
+    defined = {
+        (value.name, module.name)
+        for module in iter_modules(cli.__path__)
+        for name, value in vars(import_module(f"replication.cli.{module.name}")).items()
+        if isinstance(value, click.Command) and name == f"{value.name}_command"
+    }
+    subcommands = {path[1] for path, _ in commands() if len(path) > 1}
+    listed = {(entry.name, entry.module) for entry in COMMANDS.values()}
+    assert listed <= defined
+    assert {name for name, _ in defined - listed} <= subcommands
+
+
+def completion_environment(line: str) -> dict[str, str]:
+    """Return the variables with which Bash asks to complete the last word of ``line``."""
+    return {
+        "_REPLICATION_COMPLETE": "bash_complete",
+        "COMP_WORDS": line,
+        "COMP_CWORD": str(line.count(" ")),
+    }
+
+
+@pytest.mark.parametrize(
+    ("arguments", "variables", "expected"),
+    [
+        (["--help"], {}, "Compare systems:"),
+        (["cmpare"], {}, "Did you mean 'compare'?"),
+        ([], completion_environment("replication s"), "plain,simulate"),
+    ],
+    ids=["help", "typo", "completion"],
+)
+def test_listing_the_commands_imports_none_of_them(
+    arguments: list[str], variables: dict[str, str], expected: str
+) -> None:
+    program = (
+        "import sys; from click.testing import CliRunner; from replication.cli import main;"
+        f"print(CliRunner().invoke(main, {arguments}, prog_name='replication').output);"
+        "print([name for name in sys.modules if name.startswith('replication.cli.')])"
+    )
+    result = subprocess.run(
+        [sys.executable, "-c", program], env=os.environ | variables, capture_output=True, text=True
+    )
+    assert expected in result.stdout, result.stderr
+    assert result.stdout.splitlines()[-1] == "['replication.cli.exit_codes']"
+
+
+@pytest.mark.parametrize(
+    ("line", "expected"),
+    [
+        ("replication che", ["check", "checks"]),
+        ("replication n", ["new"]),  # `node` is hidden
+        ("replication --ver", ["--version"]),
+        ("replication scenarios --a", ["--all"]),
+        ("replication kv ge", ["get"]),
+    ],
+)
+def test_the_shell_completes_commands_and_options(line: str, expected: list[str]) -> None:
+    result = CliRunner().invoke(main, prog_name="replication", env=completion_environment(line))
+    assert result.stdout.split() == [f"plain,{name}" for name in expected]
+
+
 def test_a_scenario_with_five_mistakes_gets_five_lines_and_exit_2(tmp_path: Path) -> None:
     path = tmp_path / "wrong.toml"
     path.write_text(FIVE_MISTAKES)
@@ -124,6 +206,23 @@ def test_scenarios_lists_each_with_its_question() -> None:
     rows = json.loads(out)
     assert {"steady", "leader-crash", "split-writers"} <= {row["name"] for row in rows}
     assert all(row["question"].endswith("?") for row in rows)
+
+
+def test_scenarios_shows_a_selection_by_topic_unless_all_are_requested() -> None:
+    _, as_json, _ = invoke("scenarios", "--format", "json")
+    questions = {row["name"]: row["question"] for row in json.loads(as_json)}
+    code, out, _ = invoke("scenarios")
+    assert code == 0
+    *sections, footer = (" ".join(section.split()) for section in out.split("\n\n"))
+    assert sections == [
+        " ".join([f"{topic}:", *(f"{name} {questions[name]}" for name in names)])
+        for topic, names in FEATURED_SCENARIOS.items()
+    ]
+    assert footer.endswith(f"List all {len(questions)}: replication scenarios --all")
+
+    _, out, _ = invoke("scenarios", "--all")
+    assert [tuple(line.split(maxsplit=1)) for line in out.splitlines()] == [*questions.items()]
+    assert invoke("scenarios", "--all", "--format", "json") == (0, as_json, "")
 
 
 def test_report_prints_a_stored_run_again_with_its_exit_code(tmp_path: Path) -> None:

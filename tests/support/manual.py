@@ -35,7 +35,7 @@ from replication.analysis.headline import template
 from replication.backends.models import models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.batch.sweeps import CONTROL
-from replication.cli import main
+from replication.cli import GROUPS, main
 from replication.cluster import detached
 from replication.engines.engine import Host
 from replication.formats.columns import ROLES
@@ -50,13 +50,6 @@ ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
 PART = re.compile(r"(<!-- (generated|measured): ([\w-]+) -->\n).*?(<!-- end -->)", re.DOTALL)
 
-GROUPS = {
-    "Ask a question": ("compare", "simulate", "run", "decide", "live", "fuzz", "record"),
-    "Choose or write a scenario": ("scenarios", "show", "new", "validate", "settings", "systems"),
-    "Read and judge results": ("report", "runs", "check", "explain", "checks", "export", "publish"),
-    "Try a cluster by hand": ("up", "down", "status", "kv", "fault"),
-    "Do a lab": ("lab",),
-}
 SHARED_BY = 3  # an option with the same text in so many commands is explained once
 ROWS = {
     "availability": "group of operations: reads, writes, those of each side of a partition",
@@ -141,15 +134,13 @@ def option_rows(context: click.Context) -> dict[str, tuple[str, str]]:
 
 def command_pages() -> Iterator[str]:
     found = dict(commands())
-    listed = {f"replication {name}" for names in GROUPS.values() for name in names}
-    top = {" ".join(path.split()[:2]) for path in found}
-    assert top == listed, f"GROUPS in tests/support/manual.py: {sorted(top ^ listed)}"
     usual = Counter(row for context in found.values() for row in option_rows(context).values())
     shared = [row for row, times in usual.items() if times >= SHARED_BY]
     yield "Options that several commands share:\n"
     yield from table(("option", "meaning"), shared)
-    for title, names in GROUPS.items():
+    for title, entries in GROUPS.items():
         yield f"\n## {title}"
+        names = [entry.name for entry in entries]
         for path, context in found.items():
             if path.split()[1] in names:
                 yield ""

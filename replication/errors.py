@@ -56,7 +56,9 @@ def check_format(place: object, found: object, newest: int) -> None:
         return
     known = f"1 to {newest}" if newest > 1 else "1"
     if type(found) is int and found > newest:
-        message = f"written by a newer version in format {found}; this version reads {known}: upgrade"
+        message = (
+            f"written by a newer version in format {found}; this version reads {known}: upgrade"
+        )
     else:
         message = f"format is {found!r}, expected {known}"
     raise ConfigError([f"{place}: {message}"])

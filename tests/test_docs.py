@@ -1,8 +1,8 @@
-"""The manual tells what there is, and its examples work.
+"""The manual is complete and current, and its examples work.
 
-Fenced examples in ``docs/``, README and CONTRIBUTING are tried as far as that is cheap: commands
-are parsed and not run, scenarios are checked, SQL is asked of a short run, Python has to compile
-and to find what it imports.
+Fenced examples in ``docs/``, README and CONTRIBUTING are tested where that is cheap: commands
+are parsed but not run, scenarios are validated, SQL runs on the results of a short run, and Python
+must compile and resolve its imports.
 """
 
 import ast
@@ -30,11 +30,11 @@ from tests.support import manual
 PAGES = [*sorted(manual.DOCS.glob("*.md"))]
 TEXTS = [*PAGES, manual.ROOT / "README.md", manual.ROOT / "CONTRIBUTING.md"]
 ALL = "\n".join(page.read_text(encoding="utf-8") for page in PAGES)
-AGAIN = "run: uv run python tests/support/manual.py"
+HOW_TO_REGENERATE = "run: uv run python tests/support/manual.py"
 FENCED = re.compile(r"^```(\w*)\n(.*?)^```$", re.DOTALL | re.MULTILINE)
-OPTIONAL = {"matplotlib", "pandas"}  # the reader is told to install it
-# What a scenario has to have; an example may leave it out.
-REST = {
+OPTIONAL = {"matplotlib", "pandas"}  # the manual says to install these
+# Required parts of a scenario, which an example may omit.
+REQUIRED_PARTS = {
     "title": 'title = "t"\n',
     "question": 'question = "q"\n',
     "workload": '\n[workload]\narrival = { kind = "closed" }\n',
@@ -71,20 +71,20 @@ def run(tmp_path_factory: pytest.TempPathFactory) -> Path:
 @pytest.mark.parametrize("page", PAGES, ids=lambda page: page.stem)
 def test_generated_parts_are_current(page: Path) -> None:
     text = page.read_text(encoding="utf-8")
-    assert manual.renewed(text) == text, AGAIN
+    assert manual.renewed(text) == text, HOW_TO_REGENERATE
 
 
 @pytest.mark.parametrize(
     "names",
     [
         [path for path, _ in manual.commands()],
-        [each.name for each in CHECKS],
-        [each.name for each in MEASURES],
+        [check.name for check in CHECKS],
+        [metric.name for metric in MEASURES],
         [*FaultKind, *PartitionShape, *DiskEffect],
     ],
     ids=["commands", "checks", "measures", "faults"],
 )
-def test_everything_has_a_place_in_the_manual(names: list[str]) -> None:
+def test_every_name_is_documented(names: list[str]) -> None:
     assert [name for name in names if not re.search(rf"`{re.escape(name)}[` ]", ALL)] == []
 
 
@@ -92,37 +92,37 @@ def names_of_files(folder: Path) -> set[str]:
     return {path.name for path in folder.rglob("*") if path.is_file()}
 
 
-def untold(names: set[str]) -> list[str]:
-    told = (manual.DOCS / "results.md").read_text(encoding="utf-8")
-    return sorted(name for name in names if not re.search(rf"[`/]{re.escape(name)}`", told))
+def undocumented(names: set[str]) -> list[str]:
+    text = (manual.DOCS / "results.md").read_text(encoding="utf-8")
+    return sorted(name for name in names if not re.search(rf"[`/]{re.escape(name)}`", text))
 
 
-def test_every_file_of_a_run_is_told(run: Path) -> None:
-    assert untold(names_of_files(run.parent)) == []
+def test_every_file_of_a_run_is_documented(run: Path) -> None:
+    assert undocumented(names_of_files(run.parent)) == []
 
 
 @pytest.mark.processes
-def test_every_file_of_a_real_run_is_told(tmp_path: Path) -> None:
+def test_every_file_of_a_real_run_is_documented(tmp_path: Path) -> None:
     short = ["run.duration=1s", "run.warmup=0s", "run.settle=0s", "cluster.nodes=3"]
     api.run(api.load_scenario("steady", short), [manual.Family.LEADER], runs=tmp_path)
-    assert untold(names_of_files(tmp_path)) == []
+    assert undocumented(names_of_files(tmp_path)) == []
 
 
 @pytest.mark.parametrize("query", examples("sql"))
-def test_sql_is_answered(run: Path, query: str) -> None:
+def test_sql_examples_run(run: Path, query: str) -> None:
     with closing(sqlite3.connect(run.parent / "results.db")) as database:
         database.execute(query).fetchall()
 
 
 @pytest.mark.parametrize("text", examples("toml"))
-def test_toml_is_a_scenario_or_a_cluster(text: str, tmp_path: Path) -> None:
+def test_toml_examples_are_valid_scenarios_or_clusters(text: str, tmp_path: Path) -> None:
     path, found = tmp_path / "example.toml", tomllib.loads(text)
     if "engine" in found:
         path.write_text(text, encoding="utf-8")
         assert attached(str(path)).engine is not None
         return
-    first = "".join(REST[key] for key in ("title", "question") if key not in found)
-    rest = "" if "workload" in found else REST["workload"]
+    first = "".join(REQUIRED_PARTS[key] for key in ("title", "question") if key not in found)
+    rest = "" if "workload" in found else REQUIRED_PARTS["workload"]
     path.write_text(first + text + rest, encoding="utf-8")
     api.load_scenario(path)
 
@@ -130,13 +130,13 @@ def test_toml_is_a_scenario_or_a_cluster(text: str, tmp_path: Path) -> None:
 def imported(text: str) -> Iterator[tuple[str, list[str]]]:
     for node in ast.walk(ast.parse(text)):
         if isinstance(node, ast.Import):
-            yield from ((each.name, []) for each in node.names)
+            yield from ((alias.name, []) for alias in node.names)
         elif isinstance(node, ast.ImportFrom):
-            yield node.module or "", [each.name for each in node.names]
+            yield node.module or "", [alias.name for alias in node.names]
 
 
 @pytest.mark.parametrize("text", examples("python"))
-def test_python_compiles_and_finds_what_it_imports(text: str) -> None:
+def test_python_examples_compile_and_resolve_their_imports(text: str) -> None:
     compile(text, "example", "exec")
     for module, names in imported(text):
         if module.partition(".")[0] not in OPTIONAL:
@@ -145,20 +145,18 @@ def test_python_compiles_and_finds_what_it_imports(text: str) -> None:
 
 
 @pytest.mark.parametrize("line", command_lines())
-def test_commands_are_taken_as_written(
-    line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
-) -> None:
+def test_command_examples_parse(line: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    (tmp_path / "submissions").mkdir()  # a command looks at once whether it is there
-    words = shlex.split(line, comments=True)
-    words = words[1 : next((at for at, word in enumerate(words) if word in "|>&&"), None)]
+    (tmp_path / "submissions").mkdir()  # one command checks this path while parsing
+    argv = shlex.split(line, comments=True)
+    argv = argv[1 : next((at for at, word in enumerate(argv) if word in "|>&&"), None)]
     context = click.Context(main, info_name="replication")
-    while isinstance(context.command, click.Group) and words:
-        _, command, words = context.command.resolve_command(context, words)
+    while isinstance(context.command, click.Group) and argv:
+        _, command, argv = context.command.resolve_command(context, argv)
         assert command is not None
         name = command.name or ""
-        context = command.make_context(name, [*words], parent=context)
-        words = [*context._protected_args, *context.args]
+        context = command.make_context(name, [*argv], parent=context)
+        argv = [*context._protected_args, *context.args]
     scenario = context.params.get("scenario")
     if scenario and not scenario.endswith(".toml"):
         find_scenario(scenario.partition(":")[0])
@@ -169,12 +167,14 @@ def anchor(heading: str) -> str:
 
 
 @pytest.mark.parametrize("page", TEXTS, ids=lambda page: page.stem)
-def test_links_lead_somewhere(page: Path) -> None:
+def test_links_resolve(page: Path) -> None:
     for target in re.findall(r"\]\(([^)\s]+)\)", page.read_text(encoding="utf-8")):
         if "://" not in target:
             name, _, part = target.partition("#")
-            there = page.parent / name if name else page
-            assert there.exists(), target
+            linked = page.parent / name if name else page
+            assert linked.exists(), target
             if part:
-                headings = re.findall(r"^#+ (.*)$", there.read_text(encoding="utf-8"), re.MULTILINE)
+                headings = re.findall(
+                    r"^#+ (.*)$", linked.read_text(encoding="utf-8"), re.MULTILINE
+                )
                 assert part in map(anchor, headings), target

@@ -1,4 +1,4 @@
-"""The normal command, on real processes, as a user runs it: what it leaves, what it survives."""
+"""The command line on real processes: its output files, and its handling of failures."""
 
 import json
 import os
@@ -30,7 +30,7 @@ def command(*arguments: str) -> list[str]:
 
 
 def environment() -> dict[str, str]:
-    # The broken cores are found as anybody's own backend is: by their path.
+    # The broken cores are found by their import path, like a user's own backend.
     return {**os.environ, "PYTHONPATH": str(ROOT), "COLUMNS": "120", "NO_COLOR": "1"}
 
 
@@ -57,34 +57,36 @@ def started(folder: Path, *arguments: str) -> "Iterator[subprocess.Popen[str]]":
         process.communicate()
 
 
-def wait_for(process: "subprocess.Popen[str]", words: str) -> None:
+def wait_for(process: "subprocess.Popen[str]", text: str) -> None:
     assert process.stderr is not None
     for line in process.stderr:
-        if words in line:
+        if text in line:
             return
-    pytest.fail(f"the command ended without saying {words!r}")
+    pytest.fail(f"the command ended without printing {text!r}")
 
 
-def left_of(folder: Path) -> list[str]:
-    """Return the names of the processes of clusters below ``folder``, zygotes included."""
+def cluster_processes(folder: Path) -> list[str]:
+    """Return the names of the processes of clusters below ``folder``, including fork servers."""
     found = []
     for entry in Path("/proc").iterdir():
         if entry.name.isdigit() and process_state(int(entry.name)) not in "XZ":
             try:
-                words = (entry / "cmdline").read_text().split("\0")
+                arguments = (entry / "cmdline").read_text().split("\0")
                 name = (entry / "comm").read_text().strip()
             except OSError:
                 continue
-            if "replication.host.fork_server" in words and Path(words[-2]).is_relative_to(folder):
+            if "replication.host.fork_server" in arguments and Path(arguments[-2]).is_relative_to(
+                folder
+            ):
                 found.append(name)
     return sorted(found)
 
 
-def wait_until(holds: Callable[[], bool], otherwise: str) -> None:
-    """Look again until it holds; only what never comes to hold takes a minute."""
+def wait_until(condition: Callable[[], bool], message: str) -> None:
+    """Poll until ``condition`` holds; fail with ``message`` after a minute."""
     deadline = time.monotonic() + 60
-    while not holds():
-        assert time.monotonic() < deadline, otherwise
+    while not condition():
+        assert time.monotonic() < deadline, message
         time.sleep(0.02)
 
 
@@ -93,15 +95,15 @@ def findings(folder: Path) -> dict[str, Any]:
     return record
 
 
-def witness_words(side: dict[str, Any], check: str) -> str:
+def witness_text(side: dict[str, Any], check: str) -> str:
     finding = side["findings"][check]
     assert finding["verdict"] == "violated", finding["summary"]
     assert finding["promised"]
-    words: str = finding["witnesses"][0]["words"]
-    return words
+    text: str = finding["witnesses"][0]["words"]
+    return text
 
 
-def test_compare_tells_how_a_failover_went_and_keeps_it_all(tmp_path: Path) -> None:
+def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> None:
     done = replication(tmp_path, "compare", "leader-crash", *SHORT)
     too_busy = "This machine was too busy" in done.stdout
     expected = ExitCode.UNKNOWN if too_busy else ExitCode.MET
@@ -115,7 +117,7 @@ def test_compare_tells_how_a_failover_went_and_keeps_it_all(tmp_path: Path) -> N
         assert side["findings"]["durability"]["counts"]["lost"] == 0
     assert leader["faults"][0]["nodes"] == leaderless["faults"][0]["nodes"]
     assert leader["findings"]["linearizability"]["verdict"] == "valid"
-    if not too_busy:  # else followers may have given the leader up before it died
+    if not too_busy:  # otherwise followers may have timed out before the leader was killed
         steps = {step["name"]: step["after_fault_ns"] for step in leader["failovers"][0]["steps"]}
         assert 0 < steps["detected"] <= steps["elected"] <= steps["first acknowledged write"]
 
@@ -123,43 +125,43 @@ def test_compare_tells_how_a_failover_went_and_keeps_it_all(tmp_path: Path) -> N
     for name in ("plan.json", "report.html", "report.md", "junit.xml", "../results.db"):
         assert (folder / name).stat().st_size > 0, name
     for side_name in ("leader", "leaderless"):
-        for name in ("history.jsonl", "events.jsonl", "n1/node.log"):
+        for name in ("hiphrase.jsonl", "events.jsonl", "n1/node.log"):
             assert (folder / side_name / name).exists(), name
-    assert not left_of(tmp_path)
+    assert not cluster_processes(tmp_path)
 
     again = replication(tmp_path, "report", "--fresh", "--format", "json")
     assert again.returncode == expected, again.stderr
     fresh = json.loads(again.stdout)
-    for each in (record, fresh):
-        for side in each["sides"].values():
+    for document in (record, fresh):
+        for side in document["sides"].values():
             for finding in side["findings"].values():
                 finding["seconds"] = 0
     assert fresh == record, "a stored run analysed again gives the same findings"
 
 
-# The fault lasts as long as in the scenario, with less before and behind it.
+# The fault lasts as long as in the scenario, with less time before and after it.
 STRIPPED = ("--set", "run.duration=5s", "--set", "run.warmup=500ms", "--set", "fault[1].at=1s")
-# Many operations on few keys, so that what is wrong shows at once.
+# Many operations on few keys, so that a bug shows quickly.
 BUSY = ("--set", "workload.arrival.rate=400/s", "--set", "workload.keys.count=8")
-# Each client at its own node, so that somebody reads from the leader that slept.
+# Each client at its own node, so that a client reads from the paused leader.
 PINNED = ("--set", "workload.route=pinned")
 # A write that follows a quorum read is never sent to a minority of its replicas.
 BLIND = ("--set", "workload.read_before_write=false")
-# A leader that does not count its followers goes on alone for as long as it is cut off.
-ALONE = (
+# Without check-quorum, a leader keeps leading for as long as it is isolated.
+NO_CHECK_QUORUM = (
     *("--set", "leader.raft-acknowledges-before-commit.check_quorum=false"),
     *("--set", "workload.mix={get=0.3,put=0.7}"),
 )
 
 
 @pytest.mark.parametrize(
-    ("command", "scenario", "core", "options", "check", "story"),
+    ("command", "scenario", "core", "options", "check", "phrase"),
     [
         (
             "simulate",
             "leader-partition",
             "broken_raft:acknowledges_before_commit",
-            ALONE,
+            NO_CHECK_QUORUM,
             "linearizability",
             "had been acknowledged",
         ),
@@ -188,16 +190,16 @@ def test_a_broken_core_is_caught_by_the_normal_command(
     core: str,
     options: tuple[str, ...],
     check: str,
-    story: str,
+    phrase: str,
 ) -> None:
     side = "leader" if "raft" in core else "leaderless"
     done = replication(
-        *(tmp_path, command, scenario, "--side", side, f"--{side}", f"tests.support.{core}"),
+        *(tmp_path, command, scenario, "--side", side, f"--{side}", f"tests.support.faulty.{core}"),
         *("--seed", "3", *BUSY, *options),
     )
     assert done.returncode == ExitCode.VIOLATED, done.stdout + done.stderr
     assert "broke a promise" in done.stdout or " lost " in done.stdout
-    assert story in witness_words(findings(tmp_path)["sides"][side], check)
+    assert phrase in witness_text(findings(tmp_path)["sides"][side], check)
 
 
 def test_ctrl_c_heals_stops_everything_and_keeps_what_was_recorded(tmp_path: Path) -> None:
@@ -209,7 +211,7 @@ def test_ctrl_c_heals_stops_everything_and_keeps_what_was_recorded(tmp_path: Pat
         process.send_signal(signal.SIGINT)
         out, _ = process.communicate(timeout=60)
     assert process.returncode == ExitCode.INTERRUPTED, out
-    assert not left_of(tmp_path)
+    assert not cluster_processes(tmp_path)
     side = findings(tmp_path)["sides"]["leader"]
     assert side["interrupted"]
     assert side["operations"]["ok"] > 0
@@ -219,14 +221,14 @@ def test_ctrl_c_heals_stops_everything_and_keeps_what_was_recorded(tmp_path: Pat
 def test_no_node_outlives_a_runner_that_is_killed(tmp_path: Path) -> None:
     with started(tmp_path, "run", "leader-pause", "--side", "leader", *SHORT) as process:
         wait_for(process, "pause the leader")
-        nodes = [name for name in left_of(tmp_path) if name.startswith("node ")]
+        nodes = [name for name in cluster_processes(tmp_path) if name.startswith("node ")]
         assert nodes == [f"node n{number}" for number in range(1, 6)]
         process.kill()
         process.wait()
-        wait_until(lambda: not left_of(tmp_path), "nodes are left")
+        wait_until(lambda: not cluster_processes(tmp_path), "nodes are left")
 
 
-def test_a_corrupt_store_stops_its_node_and_breaks_the_run(tmp_path: Path) -> None:
+def test_a_corrupt_store_stops_its_node_and_fails_the_run(tmp_path: Path) -> None:
     arguments = ("run", "follower-crash", "--side", "leader", "--set", "fault[1].target=n2", *SHORT)
     with started(tmp_path, *arguments) as process:
         node = tmp_path / "runs/latest/leader/n2"
@@ -242,4 +244,4 @@ def test_a_corrupt_store_stops_its_node_and_breaks_the_run(tmp_path: Path) -> No
     assert process.returncode == ExitCode.BROKEN, err
     assert "node n2 ended by exit code 74 (DATA_LOSS)" in err
     assert "DATA_LOSS" in (node / "node.log").read_text()
-    assert not left_of(tmp_path)
+    assert not cluster_processes(tmp_path)

@@ -1,4 +1,4 @@
-"""When one node fails, what was being done to the others is over before the cluster is stopped."""
+"""When one node fails, all tasks on the other nodes end before the cluster is stopped."""
 
 import asyncio
 import signal
@@ -32,8 +32,8 @@ def without_namespaces(monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(processes, "namespaces", lambda: False)
 
 
-async def some_turns() -> None:
-    """Let whoever can go on do so."""
+async def yield_to_loop() -> None:
+    """Let all runnable tasks make progress."""
     for _ in range(20):
         await asyncio.sleep(0)
 
@@ -42,47 +42,47 @@ async def fails() -> None:
     raise NodeFailed("n1", "n1 is broken")
 
 
-async def tidies_up(done: list[str]) -> None:
+async def wait_and_clean_up(done: list[str]) -> None:
     try:
         await asyncio.Event().wait()
     finally:
-        await some_turns()
-        done.append("tidied up")
+        await yield_to_loop()
+        done.append("cleaned up")
 
 
-@pytest.mark.parametrize("at_once", [until_one_fails, even_if_one_fails])
-def test_results_are_in_the_order_of_the_works(at_once: Callable[..., Any]) -> None:
-    assert asyncio.run(at_once([some_turns(), asyncio.sleep(0, "quick")])) == [None, "quick"]
-    assert asyncio.run(at_once([])) == []
+@pytest.mark.parametrize("gather", [until_one_fails, even_if_one_fails])
+def test_results_are_in_the_order_of_the_awaitables(gather: Callable[..., Any]) -> None:
+    assert asyncio.run(gather([yield_to_loop(), asyncio.sleep(0, "quick")])) == [None, "quick"]
+    assert asyncio.run(gather([])) == []
 
 
-def test_the_first_error_waits_for_those_that_it_cancels() -> None:
+def test_the_first_error_waits_for_the_cancelled_tasks() -> None:
     async def run() -> None:
         done: list[str] = []
         with pytest.raises(NodeFailed, match="n1 is broken"):
-            await until_one_fails([tidies_up(done), fails()])
+            await until_one_fails([wait_and_clean_up(done), fails()])
         assert not asyncio.current_task().cancelling()
-        assert done == ["tidied up"]
+        assert done == ["cleaned up"]
 
     asyncio.run(run())
 
 
-@pytest.mark.parametrize("at_once", [until_one_fails, even_if_one_fails])
-def test_a_cancellation_waits_for_the_slowest(at_once: Callable[..., Any]) -> None:
+@pytest.mark.parametrize("gather", [until_one_fails, even_if_one_fails])
+def test_a_cancellation_waits_for_the_slowest(gather: Callable[..., Any]) -> None:
     async def run() -> None:
         done: list[str] = []
-        task = asyncio.create_task(at_once([asyncio.Event().wait(), tidies_up(done)]))
-        await some_turns()
+        task = asyncio.create_task(gather([asyncio.Event().wait(), wait_and_clean_up(done)]))
+        await yield_to_loop()
         task.cancel()
         with pytest.raises(asyncio.CancelledError):
             await task
-        assert done == ["tidied up"]
+        assert done == ["cleaned up"]
 
     asyncio.run(run())
 
 
 @pytest.mark.parametrize("driver_hides_cancellation", [False, True])
-def test_a_start_that_failed_is_over_for_all_nodes(
+def test_a_failed_start_ends_the_start_of_all_nodes(
     driver_hides_cancellation: bool, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     connecting = asyncio.Event()
@@ -120,7 +120,7 @@ def test_a_start_that_failed_is_over_for_all_nodes(
         try:
             with pytest.raises(NodeFailed, match="n1 is broken"):
                 await system.start()
-            assert [each.done() for each in attempts] == [True]
+            assert [attempt.done() for attempt in attempts] == [True]
         finally:
             await system.stop()
         assert not system.is_running("n2")
@@ -128,8 +128,8 @@ def test_a_start_that_failed_is_over_for_all_nodes(
     asyncio.run(run())
 
 
-def test_a_node_that_is_released_amid_its_start_stays_down(tmp_path: Path) -> None:
-    """An operator, or `replication fault start`, may be at work when the cluster is stopped."""
+def test_a_node_that_is_released_while_starting_stays_down(tmp_path: Path) -> None:
+    """An operator, or `replication fault start`, may be starting it when the cluster is stopped."""
 
     async def run() -> None:
         failures: list[NodeFailed] = []
@@ -148,7 +148,7 @@ def test_a_node_that_is_released_amid_its_start_stays_down(tmp_path: Path) -> No
 
 
 @pytest.mark.processes
-def test_one_of_several_nodes_that_does_not_come_back_is_named(tmp_path: Path) -> None:
+def test_the_one_node_that_fails_to_restart_is_named(tmp_path: Path) -> None:
     back = []
 
     class Broken(Processes):

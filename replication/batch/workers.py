@@ -143,7 +143,9 @@ def _cluster(address: str, code: dict[str, str]) -> Iterator[Workers]:
         try:
             yield Workers(_Cluster(client, code), lambda: sum(client.nthreads().values()))
         except (CancelledError, KilledWorker) as error:
-            raise ReplicationError(f"{address}: the Dask cluster aborted a job: {error!r}") from None
+            raise ReplicationError(
+                f"{address}: the Dask cluster aborted a job: {error!r}"
+            ) from None
 
 
 class _Cluster(Executor):
@@ -168,7 +170,7 @@ def _do(code: dict[str, str], work: Callable[[], R]) -> R:
 def _refuse_other(code: dict[str, str]) -> None:
     """Raise ConfigError if this worker's code differs from the Dask client's."""
     for name, digest in code.items():
-        if _digest(name) != digest:
+        if _code_digest(name) != digest:
             where = f"the Dask worker with process {getpid()} on {node()}"
             problem = f"{name} differs between this machine and {where}; it must be identical"
             raise ConfigError([problem])
@@ -179,11 +181,11 @@ def code_of(backends: Iterable[str]) -> dict[str, str]:
     names = [path.partition(":")[0].partition(".")[0] for path in backends]
     names = [name for name in names if name not in ("like", "attach", "node")]
     order = [HASH_SEED] if HASH_SEED in environ else []
-    return {name: _digest(name) for name in (*OURS, *names, *order)}
+    return {name: _code_digest(name) for name in (*OURS, *names, *order)}
 
 
 @cache
-def _digest(name: str) -> str:
+def _code_digest(name: str) -> str:
     if name == HASH_SEED:
         return str(hash(name))
     spec = find_spec(name)

@@ -28,7 +28,9 @@ class CommandEntry(NamedTuple):
 # when one of its commands is called: `--help` and `kv get` must not wait for the analysis code.
 GROUPS = {
     "Compare systems": (
-        CommandEntry("compare", "compare", "Run a scenario on a leader-based and a leaderless cluster."),
+        CommandEntry(
+            "compare", "compare", "Run a scenario on a leader-based and a leaderless cluster."
+        ),
         CommandEntry("simulate", "simulate", "Run a scenario in a deterministic simulation."),
         CommandEntry("run", "compare", "Run a scenario like compare, but on one side only."),
         CommandEntry("live", "live", "Watch both clusters in slow motion, and inject faults."),
@@ -36,12 +38,16 @@ GROUPS = {
         CommandEntry("fuzz", "fuzz", "Find bugs with random scenarios, in virtual time."),
     ),
     "Choose scenarios and systems": (
-        CommandEntry("scenarios", "scenarios", "List scenarios and the question that each answers."),
+        CommandEntry(
+            "scenarios", "scenarios", "List scenarios and the question that each answers."
+        ),
         CommandEntry("show", "scenarios", "Describe what a scenario does."),
         CommandEntry("new", "scenarios", "Write a new scenario file to start from."),
         CommandEntry("validate", "scenarios", "Check scenario files for errors."),
         CommandEntry("settings", "scenarios", "List all settings of scenarios and systems."),
-        CommandEntry("systems", "systems", "List the systems to compare, or download real databases."),
+        CommandEntry(
+            "systems", "systems", "List the systems to compare, or download real databases."
+        ),
     ),
     "Check and inspect results": (
         CommandEntry("check", "check", "Check a stored run, or a history file from any tool."),
@@ -63,7 +69,9 @@ GROUPS = {
     ),
     "Maintain this project": (
         CommandEntry("record", "record", "Run fault tests on all installed databases."),
-        CommandEntry("publish", "publish", "Build a website of the manual, database results and labs."),
+        CommandEntry(
+            "publish", "publish", "Build a website of the manual, database results and labs."
+        ),
     ),
 }
 LISTED_COMMANDS = [entry for entries in GROUPS.values() for entry in entries]

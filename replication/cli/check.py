@@ -76,7 +76,9 @@ def check_command(
     if not is_source(target):
         refuse_model_of_run(model, initial)
         if level is not None:
-            raise click.UsageError("--level is only for history files: a run records its guarantees")
+            raise click.UsageError(
+                "--level is only for history files: a run records its guarantees"
+            )
         _check_run(target, runs, output)
     from replication.formats.loader import judge_file
 

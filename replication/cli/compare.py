@@ -268,14 +268,14 @@ def progress_line(console: Console, quiet: bool) -> Iterator[Callable[[Progress]
     else:
         last = ("", Stage.DONE, "")
 
-        def tell(progress: Progress) -> None:
+        def print_stage(progress: Progress) -> None:
             nonlocal last
             current = (progress.family.value, progress.stage, progress.fault)
             if current != last and progress.stage is not Stage.DONE:
                 console.print(Text(in_words(progress)), soft_wrap=True)
             last = current
 
-        yield tell
+        yield print_stage
 
 
 def in_words(progress: Progress) -> str:

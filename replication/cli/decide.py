@@ -77,14 +77,14 @@ def _ask(kept: Path) -> Path:
     from replication.plan.reference import Key
     from replication.plan.units import to_toml
 
-    def reader(key: Key) -> Callable[[str], Any]:
-        def read(text: str) -> Any:
+    def make_parser(key: Key) -> Callable[[str], Any]:
+        def parse_answer(text: str) -> Any:
             try:
                 return understood(key, text)
             except ValueError as error:
                 raise click.UsageError(str(error)) from None
 
-        return read
+        return parse_answer
 
     answers = read_toml(kept) if kept.exists() else {}
     kept.parent.mkdir(parents=True, exist_ok=True)
@@ -95,7 +95,7 @@ def _ask(kept: Path) -> Path:
                 key.meaning,
                 default=before,
                 show_default=bool(before),
-                value_proc=reader(key),
+                value_proc=make_parser(key),
             )
         except click.Abort:
             # Piped answers written for an earlier release end before the last question.

@@ -27,7 +27,12 @@ if TYPE_CHECKING:
 @click.option(
     "--real", is_flag=True, help="Show running clusters (see `up`) instead of a simulation."
 )
-@click.option("--port", type=click.IntRange(0, 65535), default=0, help="Port of the web server; by default, a free one.")
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=0,
+    help="Port of the web server; by default, a free one.",
+)
 @click.option(
     "--export",
     "folder",
@@ -78,9 +83,7 @@ def live_command(
     from replication.live.server import Server, query
 
     if real and (scenario or overrides or folder or seed is not None):
-        raise ConfigError(
-            ["--real cannot be combined with a scenario, --seed, --set or --export"]
-        )
+        raise ConfigError(["--real cannot be combined with a scenario, --seed, --set or --export"])
     if real:
         serve(Server(port, _finder(runs, leader, leaderless)), "", browser)
         return
@@ -104,11 +107,11 @@ def _finder(runs: Path, leader: str | None, leaderless: str | None) -> "Callable
 
     names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
 
-    def ours() -> "list[Detached]":
+    def built_in_clusters() -> "list[Detached]":
         return [cluster for cluster in alive_clusters(runs) if not cluster.url]  # no real databases
 
-    choose(ours(), names)
-    return lambda: RealShow(choose(ours(), names))
+    choose(built_in_clusters(), names)
+    return lambda: RealShow(choose(built_in_clusters(), names))
 
 
 def serve(server: "Server", query: str, browser: bool) -> None:

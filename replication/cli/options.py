@@ -15,12 +15,12 @@ Decorator = Callable[[Callable[..., Any]], Callable[..., Any]]
 def together(*options: Decorator) -> Decorator:
     """Return one decorator that adds several options, in this order."""
 
-    def add(function: Callable[..., Any]) -> Callable[..., Any]:
+    def add_options(function: Callable[..., Any]) -> Callable[..., Any]:
         for option in reversed(options):
             function = option(function)
         return function
 
-    return add
+    return add_options
 
 
 def listed_names(text: str) -> list[str]:
@@ -29,7 +29,9 @@ def listed_names(text: str) -> list[str]:
 
 
 quiet_option = click.option("-q", "--quiet", is_flag=True, help="Do not show progress.")
-cluster_option = click.option("--cluster", metavar="NAME", help="The cluster to use, if several are running.")
+cluster_option = click.option(
+    "--cluster", metavar="NAME", help="The cluster to use, if several are running."
+)
 runs_option = click.option(
     "--out",
     "runs",
@@ -99,11 +101,11 @@ workers_option = click.option(
 def without_effect(flag: str, **kind: Any) -> Decorator:
     """Return a hidden option that is accepted for compatibility and only prints a warning."""
 
-    def say(ctx: click.Context, param: click.Parameter, value: object) -> None:
+    def warn(ctx: click.Context, param: click.Parameter, value: object) -> None:
         if value:
             click.echo(f"{flag} has no effect", err=True)
 
-    return click.option(flag, hidden=True, expose_value=False, callback=say, **kind)
+    return click.option(flag, hidden=True, expose_value=False, callback=warn, **kind)
 
 
 class Seeds(click.ParamType[Sequence[int | str]]):

@@ -7,7 +7,12 @@ import click
 
 @click.command("publish")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path))
-@click.option("--pyodide", metavar="FOLDER", default="", help="Folder of Pyodide; includes the live page in the site.")
+@click.option(
+    "--pyodide",
+    metavar="FOLDER",
+    default="",
+    help="Folder of Pyodide; includes the live page in the site.",
+)
 def publish_command(folder: Path, pyodide: str) -> None:
     """Build a website of the manual, database results and labs.
 

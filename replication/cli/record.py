@@ -10,8 +10,20 @@ from replication.cli.options import listed_names
 @click.command("record")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path), default="record")
 @click.option("--systems", metavar="NAMES", help="Test only these systems, separated by commas.")
-@click.option("--runs", type=click.IntRange(1, 100), default=5, show_default=True, help="Runs per system and scenario.")
-@click.option("--workers", type=click.IntRange(1), default=1, show_default=True, help="Number of parallel runs.")
+@click.option(
+    "--runs",
+    type=click.IntRange(1, 100),
+    default=5,
+    show_default=True,
+    help="Runs per system and scenario.",
+)
+@click.option(
+    "--workers",
+    type=click.IntRange(1),
+    default=1,
+    show_default=True,
+    help="Number of parallel runs.",
+)
 def record_command(folder: Path, systems: str | None, runs: int, workers: int) -> None:
     """Run fault tests on all installed databases.
 

@@ -119,7 +119,9 @@ def show_command(scenario: str, overrides: tuple[str, ...]) -> None:
     help="Instead, write a description of your own cluster, derived from FILE.",
 )
 @click.option("--engine", metavar="NAME", help="With --attach: the database, if FILE has several.")
-@click.option("--database", is_flag=True, help="Create an adapter for your own database in the folder PATH.")
+@click.option(
+    "--database", is_flag=True, help="Create an adapter for your own database in the folder PATH."
+)
 def new_command(
     path: Path | None, described: Path | None, engine: str | None, database: bool
 ) -> None:
@@ -254,7 +256,7 @@ def _model(backend: Backend) -> Iterator[str]:
     if model.outage:
         yield f"Outage after the leader's machine is lost: {model.outage_words}."
         if model.derived:
-            yield "This is an estimate, not a documented value: its timeouts plus time for an election."
+            yield "This is not documented, but estimated: its timeouts plus time for an election."
     yield f"Source: {model.source}."
     yield f"Not modelled: {model.lacks}."
     if model.original:

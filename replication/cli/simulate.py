@@ -52,7 +52,9 @@ def simulate_command(side: str | None, **options: Any) -> None:
         raise click.UsageError(f"{', '.join(misplaced)} needs --seeds A-B")
     repeats = [f"--{name}" for name in ("medians", "control") if options[name]]
     if misplaced and repeats:
-        raise click.UsageError(f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}")
+        raise click.UsageError(
+            f"{misplaced[0]} is for fuzzing and cannot be used with {repeats[0]}"
+        )
     if options["medians"] and options["seeds"] is None:
         raise click.UsageError("--medians needs --seeds A-B")
     if options["seeds"] is not None and not repeats and (misplaced or _draws(families, options)):

@@ -105,6 +105,8 @@ def _get(name: str, newest: bool, console: "Console") -> None:
             for step in packages.fetch(component, needed, debian):
                 progress.update(task, description=step, advance=1)
     place = packages.find(backend.name, package)
-    console.print(f"{backend.title} {packages.version(package, place)} is installed in {place.root}.")
+    console.print(
+        f"{backend.title} {packages.version(package, place)} is installed in {place.root}."
+    )
     side = backend.family.value
     console.print(f"Try it: replication run real-crash --side {side} --{side} {name}")

@@ -28,7 +28,7 @@ from replication.protocol import Family
 
 FORMAT = 2  # of a campaign's file
 FAILED_MAX = 100  # failures kept in memory in full; the file has the rest
-VARIED_AT_ONCE = 60  # with fewer, one family of variations displaces all others
+VARIATION_BATCH_SIZE = 60  # with fewer, one family of variations displaces all others
 
 
 @dataclass(slots=True)
@@ -103,8 +103,8 @@ class Campaign:
         )
         number = max(number, len(self.seeds) + sum(isinstance(seed, str) for seed in first))
         while self.variations:
-            best = [*islice(most_first(self.kept), VARIED_AT_ONCE)]
-            for seed in best or self.seeds[:VARIED_AT_ONCE]:
+            best = [*islice(most_first(self.kept), VARIATION_BATCH_SIZE)]
+            for seed in best or self.seeds[:VARIATION_BATCH_SIZE]:
                 number += 1
                 yield f"{seed}+{number}"
 

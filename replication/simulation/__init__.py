@@ -7,8 +7,8 @@ streams of the seed. Equal arguments give equal histories, byte for byte, in eve
 
     execute     ``simulate``: one side of a plan
     cluster     a ``replication.system.System`` backed by a ``World``
-    world       ``node`` (turns, timer) with ``effects`` (order, group commit), ``disk``, ``network``
-    loop        the queue of actions, and an asyncio event loop on top of it
+    world       ``node`` (turns, timer) with ``effects`` (order, group commit), ``disk``,
+    ``network`` loop        the queue of actions, and an asyncio event loop on top of it
     probes      samples message latency
     invariants  checks a family's invariants at every step
     recording   records which message caused which step, on request

@@ -234,7 +234,9 @@ class VirtualCluster:
             call.open = False
         if isinstance(result, OperationError):
             raise result
-        assert isinstance(result, control_pb2.CommandResponse), "a command returns a CommandResponse"
+        assert isinstance(result, control_pb2.CommandResponse), (
+            "a command returns a CommandResponse"
+        )
         return result
 
 

@@ -100,7 +100,7 @@ def simulate(
     if (failure := cluster.broken) is not None:
         broken = Broken(cluster.broken_ns, failure.node, failure.words, failure.where)
     return Simulated(
-        execution.history, execution.resolved, broken, world.timeline.done, world.now_ns
+        execution.history, execution.resolved, broken, world.timeline.actions_run, world.now_ns
     )
 
 

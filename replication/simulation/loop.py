@@ -29,18 +29,18 @@ class Timeline:
     perform them in the same order.
     """
 
-    __slots__ = ("done", "heap", "now_ns", "number")
+    __slots__ = ("actions_run", "heap", "next_sequence", "now_ns")
 
     def __init__(self) -> None:
         self.now_ns = 0
-        self.done = 0  # actions so far
+        self.actions_run = 0
         # Links and nodes push to the heap directly: calling ``at`` would double the cost.
         self.heap: list[tuple[int, int, Action, Any]] = []
-        self.number = count(1).__next__
+        self.next_sequence = count(1).__next__
 
     def at(self, when_ns: int, action: Action, argument: Any = None) -> None:
         """Call ``action(argument)`` at ``when_ns``, which has not passed."""
-        heappush(self.heap, (when_ns, self.number(), action, argument))
+        heappush(self.heap, (when_ns, self.next_sequence(), action, argument))
 
     def after(self, delay_ns: int, action: Action, argument: Any = None) -> None:
         """Call ``action(argument)`` ``delay_ns`` from now."""
@@ -58,7 +58,7 @@ class Timeline:
                 done += 1
                 action(argument)
         finally:
-            self.done += done
+            self.actions_run += done
         self.now_ns = max(self.now_ns, until_ns)
 
     def next_ns(self) -> int | None:
@@ -190,7 +190,7 @@ def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
     now_ns = now_ns or count(0, PROGRESS_NS).__next__  # manual stepping: assume progress
     then_ns, steps, stalls = now_ns(), 0, 0
 
-    def look(number: int, frame: FrameType | None) -> None:
+    def check_for_hang(number: int, frame: FrameType | None) -> None:
         nonlocal then_ns, steps, stalls
         if sys.gettrace() is not None:
             return  # a debugger is attached
@@ -210,7 +210,7 @@ def no_step_for_ever(now_ns: Callable[[], int] | None = None) -> Iterator[None]:
                 "cause more messages, or does a timer fire again immediately?"
             )
 
-    handler = signal.signal(signal.SIGVTALRM, look)
+    handler = signal.signal(signal.SIGVTALRM, check_for_hang)
     signal.setitimer(signal.ITIMER_VIRTUAL, PATIENCE_S, PATIENCE_S)
     try:
         yield

@@ -137,7 +137,8 @@ class VirtualLink(Way):
             self.told(messages, arrival_ns)
         timeline = self._timeline
         heappush(
-            timeline.heap, (arrival_ns, timeline.number(), self._deliver, (self._sender, messages))
+            timeline.heap,
+            (arrival_ns, timeline.next_sequence(), self._deliver, (self._sender, messages)),
         )
 
     def arrival_ns(self, leave_ns: int, trip_ns: int) -> int:

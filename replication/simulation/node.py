@@ -234,7 +234,7 @@ class VirtualNode:
             timeline = self.timeline
             busy_ns = self._busy_until_ns
             when_ns = (busy_ns if busy_ns > now_ns else now_ns) + self._settings.turn_ns
-            heappush(timeline.heap, (when_ns, timeline.number(), self._turn, self.life))
+            heappush(timeline.heap, (when_ns, timeline.next_sequence(), self._turn, self.life))
 
     def take_call(self, call: Call) -> None:
         """Queue a client's operation for the next turn, or reject it."""

@@ -39,8 +39,8 @@ class Printer:
         if depth > 6:
             return "…"
 
-        def inner(each: object, of: str = "") -> str:
-            return self._whole(each, of, depth + 1)
+        def format_part(part: object, field: str = "") -> str:
+            return self._whole(part, field, depth + 1)
 
         match value:
             case str() if value.isidentifier():
@@ -51,11 +51,11 @@ class Printer:
                 deleted = "" if value.data is not None else " (a delete)"
                 return f"⟦{value.writer}:{value.number}⟧{deleted}"
             case Request():
-                action = "read" if value.value is None else f"write {inner(value.value)} to"
+                action = "read" if value.value is None else f"write {format_part(value.value)} to"
                 return f"{action} {value.key}"
             case msgspec.Struct():
                 fields = ((attr, getattr(value, attr)) for attr in value.__struct_fields__)
-                inside = ", ".join(f"{attr}={inner(member, attr)}" for attr, member in fields)
+                inside = ", ".join(f"{attr}={format_part(member, attr)}" for attr, member in fields)
                 return f"{type(value).__name__}({inside})"
             case bool():
                 return repr(value)
@@ -64,13 +64,15 @@ class Printer:
             case int() if name.endswith("_ns"):
                 return f"{value / 1e9:.3f} s"
             case dict():
-                return _listed("{}", (f"{inner(k)}: {inner(v)}" for k, v in value.items()))
+                return _listed(
+                    "{}", (f"{format_part(k)}: {format_part(v)}" for k, v in value.items())
+                )
             case list():
-                return _listed("[]", map(inner, value))
+                return _listed("[]", map(format_part, value))
             case tuple():
-                return _listed("()", map(inner, value))
+                return _listed("()", map(format_part, value))
             case set() | frozenset():
-                return _listed("{}", iter(sorted(map(inner, value)))) if value else "set()"
+                return _listed("{}", iter(sorted(map(format_part, value)))) if value else "set()"
         try:
             return repr(value)
         except Exception as error:

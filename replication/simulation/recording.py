@@ -241,11 +241,11 @@ class _Recorded:
         printer, subject = self._recorder.printer, self._replica or self.core.status()
         look = self._recorder.looks[step.number] = Look(printer.parts(subject))
 
-        def watch(frame: FrameType, event: str, _: object) -> None:
+        def capture_reply_line(frame: FrameType, event: str, _: object) -> None:
             if event == "call" and frame.f_code in _TELLS and frame.f_back is not None:
                 look.code = line_at(frame.f_back)
 
-        sys.setprofile(watch)
+        sys.setprofile(capture_reply_line)
         try:
             return call()
         except Exception as error:

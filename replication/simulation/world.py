@@ -236,14 +236,14 @@ class World:
             self._drain(shutdown)
             return
 
-        def waited(_: None) -> None:
+        def on_transfer_timeout(_: None) -> None:
             if call.open:
                 call.open = False
                 self._drain(shutdown)
 
         request = control_pb2.CommandRequest(transfer_leadership=control_pb2.TransferLeadership())
         call = self.command(name, request, HAND_OVER_NS, lambda _: self._drain(shutdown))
-        self.timeline.after(HAND_OVER_NS, waited, None)
+        self.timeline.after(HAND_OVER_NS, on_transfer_timeout, None)
 
     def _drain(self, which: tuple[NodeId, int, Stopped]) -> None:
         name, life, stopped = which

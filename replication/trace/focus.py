@@ -138,7 +138,7 @@ def _vanished(history: History, write: Operation, plain: Focus) -> Focus:
         until_ns=history.settle_end_ns,
         operations=of_key,
         versions={missed: "missed"},
-        drops=True,
+        version_dropped=True,
     )
 
 
@@ -290,24 +290,24 @@ def _split(history: History, plain: Focus) -> Focus:
         if len({event.node for event in rivals}) > 1:
             candidacies = rivals
             break
-    moments = [(event.time_ns, event.node) for event in candidacies[:4]]
-    until_ns = moments[0][0] + SAME_TIME_NS if moments else plain.until_ns
-    return replace(plain, moments=moments, until_ns=until_ns, unserved=True)
+    role_changes = [(event.time_ns, event.node) for event in candidacies[:4]]
+    until_ns = role_changes[0][0] + SAME_TIME_NS if role_changes else plain.until_ns
+    return replace(plain, role_changes=role_changes, until_ns=until_ns, unserved=True)
 
 
 def ruled(history: History, breaks: Callable[[History], str], said: str) -> Focus:
     """Return the focus on the first and last event of a minimal range that violates a rule."""
     events = history.events
 
-    def broken(start: int, end: int) -> bool:
+    def is_violated(start: int, end: int) -> bool:
         history.events = events[start:end]
         try:
             return bool(breaks(history))
         finally:
             history.events = events
 
-    end = _least(len(events), lambda count: broken(0, count))
-    begin = end - _least(end, lambda count: broken(end - count, end))
+    end = _least(len(events), lambda count: is_violated(0, count))
+    begin = end - _least(end, lambda count: is_violated(end - count, end))
     proof = [events[begin], *events[max(begin + 1, end - 1) : end]] if events else []
     return _led(history, proof, Focus(said, said, [], history.settle_end_ns), elected=True)
 
@@ -325,7 +325,7 @@ def _led(
     history: History, leaders: Sequence[NodeEvent], plain: Focus, elected: bool = False
 ) -> Focus:
     """Return the focus on the election of the last of ``leaders``; with ``elected``, of all."""
-    moments = []
+    role_changes = []
     for leader in leaders:
         candidacies_ns = [
             event.time_ns
@@ -334,9 +334,13 @@ def _led(
             and event.time_ns <= leader.time_ns
         ]
         if elected or leader is leaders[-1]:
-            moments += [(at_ns, leader.node) for at_ns in candidacies_ns[-1:]]
-        moments.append((leader.time_ns, leader.node))
-    return replace(plain, moments=moments, until_ns=moments[-1][0] if moments else plain.until_ns)
+            role_changes += [(at_ns, leader.node) for at_ns in candidacies_ns[-1:]]
+        role_changes.append((leader.time_ns, leader.node))
+    return replace(
+        plain,
+        role_changes=role_changes,
+        until_ns=role_changes[-1][0] if role_changes else plain.until_ns,
+    )
 
 
 def _role(event: NodeEvent) -> str:
@@ -366,9 +370,7 @@ def _news(history: History, focus: Focus) -> Iterator[News]:
             items.append(News(event.time_ns, event.node, text, kind="elected"))
     items.sort(key=_time)
     before = {item.node: item for item in items if item.at_ns < start_ns}  # latest per node
-    yield from (
-        before[node] for node in before if node in focus.nodes and before[node].kind
-    )
+    yield from (before[node] for node in before if node in focus.nodes and before[node].kind)
     inside = [item for item in items if start_ns <= item.at_ns <= focus.until_ns]
     own = [item for item in inside if item.node in focus.nodes or item.kind == "elected"]
     yield from own[-NEWS_MAX:]

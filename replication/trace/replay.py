@@ -147,7 +147,9 @@ class _Picture:
         for answer in step.answers:
             if answer.receiver and (not clients or answer.receiver in clients):
                 text = self._answered(answer)
-                verb = "returns an error to" if isinstance(answer.body, OperationError) else "answers"
+                verb = (
+                    "returns an error to" if isinstance(answer.body, OperationError) else "answers"
+                )
                 actions.append(f"{verb} {answer.receiver}: {text}")
                 if _reads_in(answer.body):
                     self.read_results.add(len(self.arrows))

@@ -62,17 +62,17 @@ def _retold(
         return None
     history = read_history(folder / family)
 
-    def again(recorder: Recorder) -> bool:
+    def replay_run(recorder: Recorder) -> bool:
         sides = simulate_both(plan, families=families, recorders={family: recorder})
         return sides[family].history.operations == history.operations
 
     focus_points = [witnessed(history, witness) for witness in witnesses]
     if history.problems:
         focus_points = focuses(run.sides[family], history, "", "", [])
-    retelling = retell(again, focus_points, history.promises.w)
-    if retelling is None:
+    replayed = retell(replay_run, focus_points, history.promises.w)
+    if replayed is None:
         return None
-    _, trace = retelling
+    _, trace = replayed
     trace.title, trace.origin_ns = f"{run.title} · seed {run.seed}", history.load_start_ns
     run_directory.write_trace(folder, trace)
     return run_directory.write_reports(folder, run)

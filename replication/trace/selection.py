@@ -44,11 +44,11 @@ class Focus:
     until_ns: int  # time of the violation
     key: str | None = None
     operations: list[Operation] = field(default_factory=list)  # the last to end is the violation
-    moments: list[tuple[int, str]] = field(default_factory=list)  # steps: (time, node)
+    role_changes: list[tuple[int, str]] = field(default_factory=list)  # steps: (time, node)
     news: list[News] = field(default_factory=list)
     nodes: list[str] = field(default_factory=list)  # replicas whose versions of the key matter
     versions: dict[str, str] = field(default_factory=dict)  # id -> "missed" | "found", oldest first
-    drops: bool = False  # a version was dropped: the operations are all writes of the key
+    version_dropped: bool = False  # if set, the operations are all writes of the key
     unserved: bool = False  # a request was not served, so steps without effect are shown too
     failed: bool = False  # the last recorded step raised an exception
     endless: bool = False  # one event caused an unbounded cascade of steps
@@ -88,7 +88,7 @@ class _Choice:
 
     def story(self) -> Story:
         by_number = {step.number: step for step in self.steps}
-        dropped = self._dropped() if self.focus.drops else None
+        dropped = self._dropped() if self.focus.version_dropped else None
         for operation in self.focus.operations:
             if dropped is not None and operation.write_id not in dropped:
                 continue
@@ -129,7 +129,7 @@ class _Choice:
 
     def _moments(self) -> None:
         """Keep the role changes in the focus, and the steps from a candidacy to the election."""
-        wanted = {*self.focus.moments}
+        wanted = {*self.focus.role_changes}
         role_steps = [
             step for step in self.steps if step.role and (step.at_ns, step.node) in wanted
         ]

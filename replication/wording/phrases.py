@@ -116,7 +116,7 @@ def event(told: NodeEvent) -> str:
             dead = "declared dead" if fields["was_dead"] else "suspected"
             return f"hears from {fields['peer']}, {'falsely ' if fields['same_life'] else ''}{dead}"
         case "incarnation_learned" if told.node == fields["peer"]:
-            return f"learns that it is suspected, and refutes it with incarnation {fields['incarnation']}"
+            return f"refutes a suspicion of itself with incarnation {fields['incarnation']}"
         case "configuration_changed" if fields["voters"] or fields["learners"]:
             members = [*(fields["voters"] or ()), *(fields["learners"] or ())]
             return f"adopts the membership {listed(members)}"

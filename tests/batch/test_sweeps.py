@@ -1,4 +1,4 @@
-"""Sweeps from Python: which rows come back, what they hold, and what is written."""
+"""Sweeps from Python: the rows that they return and the files that they write."""
 
 from collections.abc import Sequence
 from pathlib import Path
@@ -31,25 +31,25 @@ def test_each_value_and_seed_has_a_row_for_each_side_and_nothing_is_written(fold
     assert rows[3]["write-p50"] == alone.writes.p50_ms
     resolution = "write-outage-resolution"
     assert rows[3][resolution] == (measure(alone, resolution) or 0) / 1e6 > 0
-    # W is nothing to a leader: it has the same row beside each.
+    # W does not affect the leader side, so its row is the same for each value.
     assert {**rows[0], "w": 3} == rows[4]
 
 
-def test_what_is_planned_alike_runs_once(monkeypatch: pytest.MonkeyPatch) -> None:
-    asked: list[tuple[str, ...]] = []
+def test_sides_with_equal_plans_run_once(monkeypatch: pytest.MonkeyPatch) -> None:
+    requested: list[tuple[str, ...]] = []
     simulate_each = api.simulate_each
 
     def counted(wanted: Sequence[api.Virtual], *rest: object) -> object:
-        asked.extend(tuple(each.families) for each in wanted)
+        requested.extend(tuple(virtual.families) for virtual in wanted)
         return simulate_each(wanted, *rest)  # type: ignore[arg-type]
 
     monkeypatch.setattr(api, "simulate_each", counted)
     rows = sweep(load_scenario("steady", SHORT), {"w": [1, 2, 3]}, workers=1)
     assert len(rows) == 6
-    assert asked == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
+    assert requested == [("leader", "leaderless"), ("leaderless",), ("leaderless",)]
 
 
-def test_systems_and_variants_are_values_too() -> None:
+def test_systems_and_variants_can_be_swept() -> None:
     leaders = {"leader": ["raft", "primary_backup"], "rate": "50/s"}
     rows = sweep(load_scenario("steady", SHORT), leaders, families=["leader"], workers=1)
     assert [(row["leader"], row["rate"]) for row in rows] == [
@@ -63,22 +63,22 @@ def test_systems_and_variants_are_values_too() -> None:
     assert [row["variant"] for row in rows] == [*scenario.variants]
 
 
-def test_reports_are_written_where_they_are_wanted(folder: Path) -> None:
+def test_reports_are_written_to_the_given_folder(folder: Path) -> None:
     rows = sweep(load_scenario("steady", SHORT), seeds=[5], runs=folder / "kept", workers=1)
     assert [row["seed"] for row in rows] == [5, 5]
     [found] = (folder / "kept").glob("*-steady-5")
     assert (found / "report.html").is_file()
 
 
-def test_a_run_that_breaks_ends_the_sweep_with_its_command(folder: Path) -> None:
+def test_a_failed_run_ends_the_sweep_and_shows_how_to_reproduce_it(folder: Path) -> None:
     broken = ["leaderless=tests.support.faulty.planted_dynamo:loses_contexts"]
     scenario = load_scenario("steady", [*SHORT, f"cluster.{broken[0]}"])
     command = "replication simulate steady --seed 1 --side leaderless --leaderless tests"
-    with pytest.raises(ReplicationError, match=f"the run broke: .*; again: {command}"):
+    with pytest.raises(ReplicationError, match=f"the run failed: .*; reproduce: {command}"):
         sweep(scenario, seeds=[1], families=["leaderless"], workers=1)
 
 
-def test_sides_are_named_in_plain_text() -> None:
+def test_sides_can_be_given_as_strings() -> None:
     scenario = load_scenario("steady", SHORT)
     [found] = api.simulate_each([api.Virtual(scenario, families=("leaderless",))], None, 1)
     assert [*found.sides] == ["leaderless"]

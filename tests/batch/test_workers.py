@@ -1,4 +1,4 @@
-"""Where jobs run changes nothing: one process, several, or a Dask cluster that loses a worker."""
+"""Results are the same in one process, in several, and on a Dask cluster that loses a worker."""
 
 import os
 import signal
@@ -28,11 +28,11 @@ BACKENDS = [RAW["cluster"]["leaderless"]]  # type: ignore[index]
 
 
 @pytest.fixture(scope="module")
-def alone() -> list[SeedResult]:
-    """Return what one process finds."""
+def single_process() -> list[SeedResult]:
+    """Return the results of running all tasks in this process."""
     found = list(swarm(RAW, "workers", TASKS))
-    assert any(each.failure for each in found)
-    assert not all(each.failure for each in found)
+    assert any(result.failure for result in found)
+    assert not all(result.failure for result in found)
     return found
 
 
@@ -46,8 +46,8 @@ class Cluster:
         self._scheduler = self._start("scheduler", "--host", "127.0.0.1", "--port", "0")
         self.workers = [self._start("worker", "--no-nanny", "--nthreads", "1") for _ in "12"]
 
-    def _start(self, *words: str) -> "subprocess.Popen[bytes]":
-        command = [sys.executable, "-m", "dask", *words, "--no-dashboard"]
+    def _start(self, *argv: str) -> "subprocess.Popen[bytes]":
+        command = [sys.executable, "-m", "dask", *argv, "--no-dashboard"]
         return subprocess.Popen(
             [*command, "--scheduler-file", self._file],
             env={
@@ -60,7 +60,7 @@ class Cluster:
         )
 
     def address(self) -> str:
-        """Return where it is, once both workers have come."""
+        """Return the scheduler's address, once both workers have joined."""
         from distributed import Client
 
         with Client(scheduler_file=self._file, set_as_default=False) as client:
@@ -68,9 +68,9 @@ class Cluster:
             return str(client.scheduler.address)
 
     def stop(self) -> None:
-        for each in (*self.workers, self._scheduler):
-            each.kill()
-            each.wait()
+        for process in (*self.workers, self._scheduler):
+            process.kill()
+            process.wait()
         self._log.close()
 
 
@@ -84,19 +84,19 @@ def cluster(tmp_path_factory: pytest.TempPathFactory) -> Iterator[Cluster]:
 
 @pytest.mark.long
 @pytest.mark.processes
-def test_a_cluster_finds_what_one_process_finds_though_it_loses_a_worker(
-    cluster: Cluster, alone: list[SeedResult], monkeypatch: pytest.MonkeyPatch
+def test_a_dask_cluster_gives_the_same_results_although_it_loses_a_worker(
+    cluster: Cluster, single_process: list[SeedResult], monkeypatch: pytest.MonkeyPatch
 ) -> None:
     address = cluster.address()
-    with open_workers(address, len(TASKS), BACKENDS) as found:
-        assert list(swarm(RAW, "workers", TASKS, found)) == alone
-        results = swarm(RAW, "workers", TASKS, found)
+    with open_workers(address, len(TASKS), BACKENDS) as pool:
+        assert list(swarm(RAW, "workers", TASKS, pool)) == single_process
+        results = swarm(RAW, "workers", TASKS, pool)
         first = next(results)
-        cluster.workers[0].send_signal(signal.SIGKILL)  # more were handed in, to both
-        assert [first, *results] == alone
-    monkeypatch.setattr(workers, "_digest", lambda name: "of another version")
+        cluster.workers[0].send_signal(signal.SIGKILL)  # both workers have queued jobs
+        assert [first, *results] == single_process
+    monkeypatch.setattr(workers, "_code_digest", lambda name: "of another version")
     with (
-        pytest.raises(ConfigError, match="has another replication than this machine"),
+        pytest.raises(ConfigError, match="replication differs between this machine"),
         open_workers(address, 1),
     ):
         pass
@@ -104,12 +104,12 @@ def test_a_cluster_finds_what_one_process_finds_though_it_loses_a_worker(
 
 @pytest.mark.long
 @pytest.mark.processes
-def test_processes_find_what_one_process_finds(alone: list[SeedResult]) -> None:
-    with open_workers(2, len(TASKS)) as found:
-        assert list(swarm(RAW, "workers", TASKS, found)) == alone
+def test_several_processes_give_the_same_results_as_one(single_process: list[SeedResult]) -> None:
+    with open_workers(2, len(TASKS)) as pool:
+        assert list(swarm(RAW, "workers", TASKS, pool)) == single_process
 
 
-def test_jobs_are_taken_a_few_ahead_and_results_come_in_order() -> None:
+def test_jobs_are_submitted_a_few_ahead_and_results_come_in_order() -> None:
     taken: list[int] = []
 
     def jobs() -> Iterator[int]:
@@ -117,29 +117,31 @@ def test_jobs_are_taken_a_few_ahead_and_results_come_in_order() -> None:
             taken.append(number)
             yield number
 
-    with open_workers(1, 100) as here:
-        for job, result in in_order(here, str, jobs()):
+    with open_workers(1, 100) as pool:
+        for job, result in in_order(pool, str, jobs()):
             assert result.result() == str(job)
             assert len(taken) == job + workers.AHEAD_MIN
             if job == 20:
                 break
 
 
-def test_code_is_told_from_other_code(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_the_code_digest_covers_imported_modules(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.syspath_prepend(tmp_path)
-    (tmp_path / "alone.py").write_text("import beside\n")
-    (tmp_path / "beside.py").write_text("import os\n")
+    (tmp_path / "alone.py").write_text("import helper\n")
+    (tmp_path / "helper.py").write_text("import os\n")
     seen = set()
     for text in ("x = 1\n", "x = 2\n", "x = 2\n"):
-        (tmp_path / "beside.py").write_text(text)
-        workers._digest.cache_clear()
-        seen.add(workers._digest("alone"))
+        (tmp_path / "helper.py").write_text(text)
+        workers._code_digest.cache_clear()
+        seen.add(workers._code_digest("alone"))
     assert len(seen) == 2
 
 
-def test_no_cluster_is_told(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_an_unreachable_dask_scheduler_is_reported(monkeypatch: pytest.MonkeyPatch) -> None:
     pytest.importorskip("distributed")
     monkeypatch.setattr(workers, "CONNECT_S", 1)
     nowhere = open_workers("tcp://127.0.0.1:1", 1)
-    with pytest.raises(ConfigError, match="no Dask scheduler answers"), nowhere:
+    with pytest.raises(ConfigError, match="cannot connect to a Dask scheduler"), nowhere:
         pass

@@ -3,11 +3,11 @@
     uv run python -m tests.benchmarks.simulation_speed [--nodes 3 5 9] [--rate 1000] [--seconds 5]
 
 One core, CPU time, the median of a few rounds. "load" is the ratio of virtual to real time under
-load alone; "events" are actions of the timeline a second, start-up, settling and reading back
-included. "bare" is without the invariants of the family. The reference is a loop of additions in
-the same process: what ten million of them take says how fast this machine is just now. "per event"
-is in additions, so it means the same on another machine. "none" is the emptiest core that copies a
-write to all others (``relay_core.py``): what is faster than that is no simulation of a protocol.
+load alone; "events" are timeline actions per second, including start-up, settling and final reads.
+"bare" is without invariant checks. The reference is a loop of ten million additions in the same
+process, which measures the machine's current speed. "per event" is in additions, so it is
+comparable across machines. "none" is the simplest core that copies a write to all other nodes
+(``relay_core.py``): no simulated protocol can be faster.
 """
 
 import argparse
@@ -26,7 +26,7 @@ ADDITIONS = 10_000_000
 
 
 def measure(plan: Plan, family: Family, invariants: bool) -> tuple[float, float]:
-    """Return (virtual over real time under load, events a second over all)."""
+    """Return (virtual over real time under load, events per second of the whole run)."""
     marks: list[tuple[int, float]] = []
 
     def mark(progress: Progress) -> None:
@@ -60,8 +60,8 @@ def main(arguments: Sequence[str] | None = None) -> None:
     """Print one line per size and family."""
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0])
     parser.add_argument("--nodes", type=int, nargs="+", default=[3, 5, 9, 51])
-    parser.add_argument("--rate", type=float, default=1000.0, help="operations a second in all")
-    parser.add_argument("--seconds", type=float, default=5.0, help="of virtual time")
+    parser.add_argument("--rate", type=float, default=1000.0, help="total operations per second")
+    parser.add_argument("--seconds", type=float, default=5.0, help="virtual duration of the load")
     parser.add_argument("--rounds", type=int, default=3)
     options = parser.parse_args(arguments)
     addition_s = reference_s() / ADDITIONS

@@ -13,24 +13,24 @@ from replication.protocol import Family
 from replication.report.run_directory import find_one, find_run, read_all
 
 
-def chosen(scenario: str, *overrides: str, **options: Any) -> list[Choice]:
+def planned_runs(scenario: str, *overrides: str, **options: Any) -> list[Choice]:
     defaults = {"leader": None, "leaderless": None, "seed": None, "overrides": overrides}
     return choices("compare", tuple(Family), {**defaults, "scenario": scenario, **options})
 
 
-def test_listed_values_give_their_product() -> None:
-    found = chosen("steady", "leaderless.dynamo.w=1,2", "leaderless.dynamo.r=1,2,3")
-    names = [each.scenario.name for each in found]
+def test_lists_of_values_give_all_combinations() -> None:
+    found = planned_runs("steady", "leaderless.dynamo.w=1,2", "leaderless.dynamo.r=1,2,3")
+    names = [choice.scenario.name for choice in found]
     assert len(names) == 6
     assert names[0] == "steady:w=1 r=1"
     assert "--set leaderless.dynamo.w=1 --set leaderless.dynamo.r=1" in found[0].again
-    # The leader's side is planned alike each time: it runs once.
-    assert [len(each.families) for each in found] == [2, 1, 1, 1, 1, 1]
+    # The leader side has the same plan each time, so it runs once.
+    assert [len(choice.families) for choice in found] == [2, 1, 1, 1, 1, 1]
 
 
 def test_a_sweep_takes_short_names() -> None:
-    found = chosen("steady", "w=1,2", "rate=50/s")
-    assert [each.scenario.name for each in found] == ["steady:w=1", "steady:w=2"]
+    found = planned_runs("steady", "w=1,2", "rate=50/s")
+    assert [choice.scenario.name for choice in found] == ["steady:w=1", "steady:w=2"]
     tables = found[0].scenario.plan.scenario
     assert tables["leaderless"]["dynamo"]["w"] == 1
     assert tables["workload"]["arrival"]["rate"] == "50/s"
@@ -38,18 +38,18 @@ def test_a_sweep_takes_short_names() -> None:
 
 
 def test_a_comma_in_brackets_belongs_to_the_value() -> None:
-    (one,) = chosen("steady", "workload.mix={ get = 0.5, put = 0.5 }")
+    (one,) = planned_runs("steady", "workload.mix={ get = 0.5, put = 0.5 }")
     assert one.scenario.plan.scenario["workload"]["mix"] == {"get": 0.5, "put": 0.5}
 
 
 def test_each_variant_runs_with_each_seed() -> None:
-    found = chosen("split-brain", seeds=range(3, 5))
-    assert [each.seed for each in found] == [3, 4] * 3
-    assert [len(each.families) for each in found] == [2, 2, 1, 1, 1, 1]
+    found = planned_runs("split-brain", seeds=range(3, 5))
+    assert [choice.seed for choice in found] == [3, 4] * 3
+    assert [len(choice.families) for choice in found] == [2, 2, 1, 1, 1, 1]
 
 
 @pytest.mark.long
-def test_the_same_node_dies_with_each_value(tmp_path: Path) -> None:
+def test_the_same_node_is_killed_for_each_value(tmp_path: Path) -> None:
     settings = ["--set", "run.duration=3s", "--set", "run.warmup=0s", "--set", "expect=[]"]
     swept = ["--set", "w=1,2", "--set", "fault[1].for=300ms", "--workers", "1"]
     swept += ["--out", str(tmp_path)]
@@ -57,17 +57,17 @@ def test_the_same_node_dies_with_each_value(tmp_path: Path) -> None:
     assert result.exit_code == 0, result.output
     first, second = read_all(find_run(tmp_path, "latest"))
     assert [*second.sides] == ["leaderless"]  # its leader's side would be the same
-    struck = [run.sides["leaderless"].faults[0].nodes for run in (first, second)]
-    assert struck[0] == struck[1]
+    affected = [run.sides["leaderless"].faults[0].nodes for run in (first, second)]
+    assert affected[0] == affected[1]
     assert "fault[1].target" in second.again
 
 
 def test_too_many_runs_are_refused_before_the_first() -> None:
     with pytest.raises(ConfigError, match="300 runs, expected at most 200"):
-        chosen("steady", seeds=range(300))
+        planned_runs("steady", seeds=range(300))
 
 
-def test_a_sweep_ends_in_one_page_that_is_the_latest(tmp_path: Path) -> None:
+def test_a_sweep_writes_a_comparison_page_as_the_latest_run(tmp_path: Path) -> None:
     settings = ["--set", "run.duration=1s", "--set", "run.warmup=0s", "--set", "expect=[]"]
     swept = ["--set", "leaderless.dynamo.w=1,2", "--side", "leaderless", "--workers", "1"]
     swept += ["--out", str(tmp_path)]

@@ -1,4 +1,4 @@
-"""The command line: what a person types, what it answers, how it ends."""
+"""The command line: arguments, help, output and exit codes."""
 
 import json
 import os
@@ -19,9 +19,9 @@ from replication.cli.scenarios import FEATURED_SCENARIOS
 from replication.report.run_directory import create, write_reports
 from tests.support.findings_sample import leader_crash
 
-FIVE_MISTAKES = """
+FIVE_ERRORS = """
 title = "Wrong"
-question = "How many mistakes are here?"
+question = "How many errors are here?"
 
 [run]
 duration = "5"
@@ -48,7 +48,7 @@ def invoke(*arguments: str) -> "tuple[int, str, str]":
 
 
 def commands() -> list[tuple[list[str], click.Command]]:
-    """Return every command and subcommand that people see, with its words."""
+    """Return every command and subcommand that is not hidden, with its path of names."""
     assert isinstance(main, LazyGroup)
     found: list[tuple[list[str], click.Command]] = []
     context = click.Context(main)
@@ -56,30 +56,32 @@ def commands() -> list[tuple[list[str], click.Command]]:
         command = main.get_command(context, name)
         assert command is not None
         if isinstance(command, click.Group):
-            found += [([name, each], sub) for each, sub in command.commands.items()]
+            found += [([name, sub_name], sub) for sub_name, sub in command.commands.items()]
         if not command.hidden:
             found.append(([name], command))
     return found
 
 
-@pytest.mark.parametrize("words", [words for words, _ in commands()], ids=" ".join)
-def test_every_command_helps_with_an_example(words: list[str]) -> None:
-    code, out, _ = invoke(*words, "--help")
+@pytest.mark.parametrize("argv", [argv for argv, _ in commands()], ids=" ".join)
+def test_every_command_has_an_example_in_its_help(argv: list[str]) -> None:
+    code, out, _ = invoke(*argv, "--help")
     assert code == 0
-    assert f"$ replication {words[0]}" in out
+    assert f"$ replication {argv[0]}" in out
 
 
-def test_every_command_says_in_one_line_what_it_does() -> None:
-    room = 80 - len("  scenarios  ") - 4  # as click lists commands on a terminal of 80 columns
-    for words, command in commands():
-        assert not command.get_short_help_str(room).endswith("..."), words
+def test_every_command_has_a_one_line_summary() -> None:
+    width = 80 - len("  scenarios  ") - 4  # as click lists commands on a terminal of 80 columns
+    for argv, command in commands():
+        assert not command.get_short_help_str(width).endswith("..."), argv
 
 
 def test_help_lists_the_commands_in_groups_with_their_own_summaries() -> None:
     result = CliRunner().invoke(main, ["--help"], terminal_width=78)
     lines = result.stdout.splitlines()
     first = lines.index("Compare systems:")
-    listed = [" ".join(line.split()) for line in lines[first : lines.index("  First steps:")] if line]
+    listed = [
+        " ".join(line.split()) for line in lines[first : lines.index("  First steps:")] if line
+    ]
     visible = {path[0]: command for path, command in commands() if len(path) == 1}
     expected = []
     for heading, entries in GROUPS.items():
@@ -87,7 +89,11 @@ def test_help_lists_the_commands_in_groups_with_their_own_summaries() -> None:
         expected += [f"{name} {visible.pop(name).get_short_help_str()}" for name, *_ in entries]
     assert listed == expected
     assert not visible
-    assert [line.split()[0] for line in (listed[1], *listed[-2:])] == ["compare", "record", "publish"]
+    assert [line.split()[0] for line in (listed[1], *listed[-2:])] == [
+        "compare",
+        "record",
+        "publish",
+    ]
     assert max(map(len, lines)) <= 80
 
 
@@ -152,9 +158,9 @@ def test_the_shell_completes_commands_and_options(line: str, expected: list[str]
     assert result.stdout.split() == [f"plain,{name}" for name in expected]
 
 
-def test_a_scenario_with_five_mistakes_gets_five_lines_and_exit_2(tmp_path: Path) -> None:
+def test_a_scenario_with_five_errors_gets_five_lines_and_exit_2(tmp_path: Path) -> None:
     path = tmp_path / "wrong.toml"
-    path.write_text(FIVE_MISTAKES)
+    path.write_text(FIVE_ERRORS)
     code, out, err = invoke("validate", str(path))
     assert code == ExitCode.USAGE
     assert out == ""
@@ -186,7 +192,7 @@ def test_an_unknown_scenario_gets_suggestions_and_starts_nothing(tmp_path: Path)
     assert not (tmp_path / "runs").exists()
 
 
-def test_an_unknown_backend_names_those_that_exist(tmp_path: Path) -> None:
+def test_an_unknown_backend_lists_the_installed_ones(tmp_path: Path) -> None:
     runs = str(tmp_path / "runs")
     code, _, err = invoke("compare", "leader-crash", "--leader", "rafft", "--out", runs)
     assert code == ExitCode.USAGE
@@ -194,7 +200,7 @@ def test_an_unknown_backend_names_those_that_exist(tmp_path: Path) -> None:
     assert {"dynamo", "primary_backup", "raft"} <= {*installed}
 
 
-def test_expectations_that_name_no_check_are_refused(tmp_path: Path) -> None:
+def test_an_expectation_with_an_unknown_check_is_rejected(tmp_path: Path) -> None:
     code, _, err = invoke("show", "leader-crash", "--set", 'expect[1].check="linearisable"')
     assert code == ExitCode.USAGE
     assert "linearizability" in err
@@ -238,7 +244,7 @@ def test_report_prints_a_stored_run_again_with_its_exit_code(tmp_path: Path) -> 
     assert [row["folder"] for row in json.loads(out)] == [str(folder)]
 
 
-def test_simulate_gives_the_report_of_compare_twice_the_same(tmp_path: Path) -> None:
+def test_simulate_is_deterministic_and_reports_like_compare(tmp_path: Path) -> None:
     short = ("--set", "run.duration=2s", "--set", "fault[1].at=600ms", "--set", "fault[1].for=1s")
     histories = []
     for name in ("one", "two"):
@@ -263,7 +269,7 @@ def test_simulate_gives_the_report_of_compare_twice_the_same(tmp_path: Path) -> 
 def test_a_simulated_write_with_one_replica_is_durable_when_it_is_acknowledged(
     tmp_path: Path,
 ) -> None:
-    """The answer stands in the same step as the write that it rests on."""
+    """The acknowledgement is in the same step as the write that it depends on."""
     code, out, err = invoke(
         *("simulate", "split-writers", "--format", "json", "--out", str(tmp_path / "runs")),
         *("--set", "leaderless.dynamo.w=1", "--set", "leaderless.dynamo.r=1"),
@@ -277,11 +283,11 @@ def test_a_simulated_write_with_one_replica_is_durable_when_it_is_acknowledged(
     assert side["conflicts"]["sibling_sets"] > 0
 
 
-def test_more_nodes_than_there_can_be_processes_are_refused_before_anything_starts(
+def test_too_many_real_nodes_are_rejected_before_anything_starts(
     tmp_path: Path,
 ) -> None:
-    for words in (("compare",), ("run", "--side", "leaderless")):
-        code, out, err = invoke(*words, "gossip-rounds", "--out", str(tmp_path / "runs"))
+    for argv in (("compare",), ("run", "--side", "leaderless")):
+        code, out, err = invoke(*argv, "gossip-rounds", "--out", str(tmp_path / "runs"))
         assert (code, out) == (ExitCode.USAGE, "")
         assert err.splitlines() == [
             "gossip-rounds:n100: 100 nodes are too many processes, expected at most 51; "
@@ -290,25 +296,25 @@ def test_more_nodes_than_there_can_be_processes_are_refused_before_anything_star
     assert not (tmp_path / "runs").exists()
 
 
-@pytest.mark.parametrize("words", [("simulate",), ("run",)])
-def test_a_scenario_of_one_side_has_no_other(words: tuple[str, ...], tmp_path: Path) -> None:
+@pytest.mark.parametrize("argv", [("simulate",), ("run",)])
+def test_a_one_sided_scenario_rejects_the_other_side(argv: tuple[str, ...], tmp_path: Path) -> None:
     runs = str(tmp_path / "runs")
-    code, _, err = invoke(*words, "gossip-rounds:n3", "--side", "leader", "--out", runs)
+    code, _, err = invoke(*argv, "gossip-rounds:n3", "--side", "leader", "--out", runs)
     assert code == ExitCode.USAGE
     assert err == "gossip-rounds:n3 is about the leaderless side only\n"
 
 
-@pytest.mark.parametrize("words", [("simulate",), ("fuzz", "--seeds", "1")])
+@pytest.mark.parametrize("argv", [("simulate",), ("fuzz", "--seeds", "1")])
 def test_one_side_alone_may_have_fewer_nodes_than_the_other_needs(
-    words: tuple[str, ...], tmp_path: Path
+    argv: tuple[str, ...], tmp_path: Path
 ) -> None:
     short = ("--set", "run.duration=1s", "--set", "run.warmup=0s", "--set", "cluster.nodes=1")
     runs = str(tmp_path / "runs")
-    code, out, err = invoke(*words, "steady", "--side", "leader", *short, "--out", runs)
+    code, out, err = invoke(*argv, "steady", "--side", "leader", *short, "--out", runs)
     assert (code, err) == (ExitCode.MET, ""), out
 
 
-def test_a_run_that_is_not_there_is_a_usage_error(tmp_path: Path) -> None:
+def test_a_missing_run_is_a_usage_error(tmp_path: Path) -> None:
     code, _, err = invoke("report", "nothing", "--out", str(tmp_path / "runs"))
     assert code == ExitCode.USAGE
     assert "there are no runs" in err
@@ -331,7 +337,7 @@ def test_small_commands_do_not_load_the_analysis() -> None:
     assert found.stdout.strip() == "[]", found.stderr
 
 
-def test_the_public_api_is_one_sorted_list_of_what_exists() -> None:
+def test_the_public_api_is_a_sorted_list_of_existing_names() -> None:
     import replication
 
     assert sorted(replication.__all__) == list(replication.__all__)
@@ -349,66 +355,69 @@ def test_every_name_of_the_public_api_can_be_called() -> None:
     assert found.stdout.strip() == "True", found.stderr
 
 
-def test_a_folder_that_cannot_be_written_gets_one_line(tmp_path: Path) -> None:
+def test_an_unwritable_folder_gets_a_one_line_error(tmp_path: Path) -> None:
     (tmp_path / "file").touch()
     runs = str(tmp_path / "file" / "runs")
-    for words in (["simulate", "steady"], ["compare", "steady"], ["up", "raft"]):
-        code, out, err = invoke(*words, "--out", runs)
+    for argv in (["simulate", "steady"], ["compare", "steady"], ["up", "raft"]):
+        code, out, err = invoke(*argv, "--out", runs)
         assert (code, out) == (ExitCode.BROKEN, "")
         assert err.startswith(runs)
         assert err.endswith(": Not a directory\n")
         assert err.count("\n") == 1
 
 
-def test_a_mistake_of_ours_is_no_verdict(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Python ends with 1 after a traceback, which is the exit code of a violation."""
+def test_an_internal_error_does_not_exit_like_a_violation(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Python exits with 1 after a traceback, which is the exit code of a violation."""
     monkeypatch.setattr("replication.cli.scenarios.list_scenarios", lambda: 1 / 0)
     code, _, err = invoke("scenarios")
     assert code == ExitCode.BROKEN
     assert err.endswith("ZeroDivisionError: division by zero\n")
 
 
-def test_real_nodes_are_refused_where_there_is_no_linux(
+def test_real_nodes_are_rejected_outside_linux(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("platform.system", lambda: "Darwin")
-    for words in (["compare", "steady"], ["run", "steady", "--side", "leader"], ["up", "raft"]):
-        code, out, err = invoke(*words, "--out", str(tmp_path / "runs"))
+    for argv in (["compare", "steady"], ["run", "steady", "--side", "leader"], ["up", "raft"]):
+        code, out, err = invoke(*argv, "--out", str(tmp_path / "runs"))
         assert (code, out) == (ExitCode.USAGE, "")
         assert err.startswith("real nodes need Linux")
         assert err.count("\n") == 1
     assert not (tmp_path / "runs").exists()
 
 
-def test_what_cannot_be_done_is_refused_before_anything_is_begun(tmp_path: Path) -> None:
+def test_invalid_commands_are_rejected_before_anything_starts(tmp_path: Path) -> None:
     (tmp_path / "folder.toml").mkdir()
     out = ["--out", str(tmp_path / "runs")]
 
-    for arguments, words in (
-        (["simulate", "raftos-specimen", *out], "raftos-specimen:raftos: raftos runs code of"),
+    for arguments, message in (
+        (
+            ["simulate", "raftos-specimen", *out],
+            "raftos-specimen:raftos: raftos cannot be simulated: it runs its own event loop",
+        ),
         (["up", "raft", "--name", "../x", *out], '--name: "../x" is no name, expected letters'),
         (["validate", str(tmp_path / "folder.toml")], "is a folder, expected a scenario file"),
         (["simulate", "split-brain:nope", *out], 'there is no variant "nope"; there are: raft'),
         (["cmpare", "steady"], "No such command 'cmpare'. Did you mean 'compare'?"),
     ):
-        code, printed, said = invoke(*arguments)
-        assert (code, printed) == (ExitCode.USAGE, "")
-        assert words in said
+        code, out, err = invoke(*arguments)
+        assert (code, out) == (ExitCode.USAGE, "")
+        assert message in err
     assert not (tmp_path / "runs").exists()
 
 
-def test_simulations_run_where_sets_have_one_order(monkeypatch: pytest.MonkeyPatch) -> None:
-    """A core that goes through a set would have another history with every process."""
-    begun: list[dict[str, str]] = []
+def test_simulations_run_with_a_fixed_hash_seed(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Otherwise a core that iterates over a set has a different history in every process."""
+    environments: list[dict[str, str]] = []
 
     def execve(path: str, arguments: list[str], environment: dict[str, str]) -> None:
-        begun.append(environment)
+        environments.append(environment)
         raise SystemExit
 
-    words = ["replication", "simulate", "leader-crash"]
+    argv = ["replication", "simulate", "leader-crash"]
     python = SimpleNamespace(
-        argv=words,
-        orig_argv=["python", *words],
+        argv=argv,
+        orig_argv=["python", *argv],
         executable="python",
     )
     monkeypatch.setattr("replication.cli.sys", python)
@@ -416,4 +425,4 @@ def test_simulations_run_where_sets_have_one_order(monkeypatch: pytest.MonkeyPat
     monkeypatch.delenv("PYTHONHASHSEED", raising=False)
     with pytest.raises(SystemExit):
         run()
-    assert begun[0]["PYTHONHASHSEED"] == HASH_SEED
+    assert environments[0]["PYTHONHASHSEED"] == HASH_SEED

@@ -1,4 +1,4 @@
-"""A campaign of many seeds can be left alone, and says what it covered."""
+"""A fuzzing campaign resumes after an interruption, and reports its coverage."""
 
 from dataclasses import replace
 from itertools import product
@@ -23,123 +23,128 @@ RAW: dict[str, Any] = {
 CODE = {"replication": "1"}
 
 
-def campaign(last: int = 12) -> Campaign:
+def make_campaign(last: int = 12) -> Campaign:
     return Campaign("test", range(1, last + 1), tuple(Family), keep_going=True)
 
 
-def run(one: Campaign, path: Path, most: int = 1000, code: dict[str, str] = CODE) -> str:
-    """Run what is left of a campaign, at most so many simulations; return what it said first."""
-    with journal(path, one, code) as written:
-        for number, result in enumerate(swarm(RAW, "test", one.tasks()), 1):
-            written.add(one.add(result))
+def run(campaign: Campaign, path: Path, most: int = 1000, code: dict[str, str] = CODE) -> str:
+    """Run the rest of a campaign, interrupting it after ``most`` results; return its note."""
+    with journal(path, campaign, code) as written:
+        for number, result in enumerate(swarm(RAW, "test", campaign.tasks()), 1):
+            written.add(campaign.add(result))
             if number == most:
                 raise KeyboardInterrupt
         return written.before
 
 
-def order(one: Campaign) -> list[int]:
+def order(campaign: Campaign) -> list[int]:
     """Return the seeds in the order in which a new campaign tries them."""
-    fresh = replace(one, done=0)
+    fresh = replace(campaign, done=0)
     return [*dict.fromkeys(seed for seed, _ in fresh.tasks())]
 
 
 @pytest.fixture(scope="module")
-def whole(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
-    one = campaign()
-    assert run(one, tmp_path_factory.mktemp("whole") / "file") == ""
-    assert one.over
-    assert one.failed
-    return one
+def finished(tmp_path_factory: pytest.TempPathFactory) -> Campaign:
+    campaign = make_campaign()
+    assert run(campaign, tmp_path_factory.mktemp("finished") / "file") == ""
+    assert campaign.over
+    assert campaign.failed
+    return campaign
 
 
 @pytest.mark.long
-def test_an_interrupted_campaign_goes_on_and_comes_to_the_same(
-    tmp_path: Path, whole: Campaign
+def test_an_interrupted_campaign_resumes_with_the_same_result(
+    tmp_path: Path, finished: Campaign
 ) -> None:
     path, part = tmp_path / "file", tmp_path / "file.part"
     for _ in range(2):
         with pytest.raises(KeyboardInterrupt):
-            run(campaign(), path, most=5)
+            run(make_campaign(), path, most=5)
     text = part.read_bytes()
     assert text.count(b"\n") == 11
     part.write_bytes(text[:-7])  # as a crash of the machine may leave it
-    last = campaign()
-    assert run(last, path) == "goes on: 9 of 24 simulations were done before"
-    assert (last.totals, last.failed_seeds) == (whole.totals, whole.failed_seeds)
-    assert [each.seed for each in last.failed] == [each.seed for each in whole.failed]
-    assert last.covered == whole.covered
-    assert [each.name for each in tmp_path.iterdir()] == ["file"]
+    last = make_campaign()
+    assert run(last, path) == "resuming: 9 of 24 simulations are already done"
+    assert (last.totals, last.failed_seeds) == (finished.totals, finished.failed_seeds)
+    assert [result.seed for result in last.failed] == [result.seed for result in finished.failed]
+    assert last.covered == finished.covered
+    assert [entry.name for entry in tmp_path.iterdir()] == ["file"]
 
 
-def test_other_code_begins_anew(tmp_path: Path) -> None:
+def test_a_campaign_starts_over_if_the_code_has_changed(tmp_path: Path) -> None:
     with pytest.raises(KeyboardInterrupt):
-        run(campaign(2), tmp_path / "file", most=1)
-    one = campaign(2)
-    said = run(one, tmp_path / "file", code={"replication": "2"})
-    assert said.startswith("the code has changed: begins anew")
-    assert one.done == 4
+        run(make_campaign(2), tmp_path / "file", most=1)
+    campaign = make_campaign(2)
+    note = run(campaign, tmp_path / "file", code={"replication": "2"})
+    assert note.startswith("the code has changed: starting over")
+    assert campaign.done == 4
 
 
 @pytest.mark.long
-def test_what_failed_or_reached_the_most_comes_first_the_next_time(tmp_path: Path) -> None:
-    before, path = campaign(), tmp_path / "file"
+def test_failed_and_high_coverage_seeds_come_first_next_time(tmp_path: Path) -> None:
+    before, path = make_campaign(), tmp_path / "file"
     run(before, path)
-    failed = [*dict.fromkeys(each.seed for each in before.failed)]
-    assert failed != sorted(before.seeds)[: len(failed)], "else the order shows nothing"
-    again = campaign()
+    failed = [*dict.fromkeys(result.seed for result in before.failed)]
+    assert failed != sorted(before.seeds)[: len(failed)], "otherwise the order proves nothing"
+    again = make_campaign()
     with pytest.raises(KeyboardInterrupt):
         run(again, path, most=1)
     assert order(again)[: len(failed)] == failed
     assert sorted(order(again)) == [*before.seeds]
-    # An interrupted one goes on in the same order, and comes to the same.
-    last = campaign()
-    assert run(last, path) == "goes on: 1 of 24 simulations were done before"
+    # An interrupted campaign resumes in the same order, with the same result.
+    last = make_campaign()
+    assert run(last, path) == "resuming: 1 of 24 simulations are already done"
     assert last.first == again.first
     assert last.totals == before.totals
 
 
-def test_each_seed_adds_the_most_to_those_before_it(whole: Campaign) -> None:
+def test_seeds_are_ordered_greedily_by_added_coverage(finished: Campaign) -> None:
     a, b, c, d = (
-        msgspec.structs.replace(whole.failed[0], seed=seed, exchanges=frozenset(exchanges))
+        msgspec.structs.replace(finished.failed[0], seed=seed, exchanges=frozenset(exchanges))
         for seed, exchanges in enumerate(({1, 2}, {2, 3, 4, 5}, {3, 4, 5}, {1, 6, 7}), 1)
     )
     assert [*most_first([a, b, c, d])] == [b.seed, d.seed]
 
 
 @pytest.mark.long
-def test_what_reached_the_most_is_varied_and_so_are_its_variations(
+def test_high_coverage_seeds_are_varied_and_so_are_their_variations(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr("replication.fuzz.campaign.VARIED_AT_ONCE", 4)
-    one = replace(campaign(3), variations=16)
+    monkeypatch.setattr("replication.fuzz.campaign.VARIATION_BATCH_SIZE", 4)
+    campaign = replace(make_campaign(3), variations=16)
     with pytest.raises(KeyboardInterrupt):
-        run(one, tmp_path / "file", most=25)
-    last = replace(campaign(3), variations=16)
-    assert run(last, tmp_path / "file").startswith("goes on: 25 of 38")
+        run(campaign, tmp_path / "file", most=25)
+    last = replace(make_campaign(3), variations=16)
+    assert run(last, tmp_path / "file").startswith("resuming: 25 of 38")
     assert (last.done, last.totals[Family.LEADER].seeds) == (38, 19)
-    names = [str(each.seed) for each in last.kept]
+    names = [str(result.seed) for result in last.kept]
     assert any(name.count("+") > 1 for name in names), "a variation of a variation"
-    assert len({*names}) > 1, "and each with a name of its own"
-    # Each can be tried again by its name.
+    assert len({*names}) > 1, "variations have distinct names"
+    # A variation can be reproduced from its name.
     family, seed = last.kept[-1].family, last.kept[-1].seed
     assert next(swarm(RAW, "test", [(seed, family)])).exchanges == last.kept[-1].exchanges
 
 
-def test_nobody_else_is_at_it(tmp_path: Path) -> None:
-    with journal(tmp_path / "file", campaign(), CODE), pytest.raises(ConfigError, match="another"):
-        run(campaign(), tmp_path / "file")
+def test_only_one_process_runs_a_campaign(tmp_path: Path) -> None:
+    with (
+        journal(tmp_path / "file", make_campaign(), CODE),
+        pytest.raises(ConfigError, match="another"),
+    ):
+        run(make_campaign(), tmp_path / "file")
 
 
 def test_memory_does_not_grow_with_the_number_of_seeds() -> None:
-    failed = next(each for each in swarm(RAW, "t", product(range(1, 50), Family)) if each.failure)
-    one = Campaign("test", range(1000), (failed.family,), keep_going=True)
-    for seed in one.seeds:
-        one.add(msgspec.structs.replace(failed, seed=seed))
-    assert one.totals[failed.family].failed == one.failed_seeds == 1000
-    assert len(one.failed) == FAILED_MAX
+    failed = next(
+        result for result in swarm(RAW, "t", product(range(1, 50), Family)) if result.failure
+    )
+    campaign = Campaign("test", range(1000), (failed.family,), keep_going=True)
+    for seed in campaign.seeds:
+        campaign.add(msgspec.structs.replace(failed, seed=seed))
+    assert campaign.totals[failed.family].failed == campaign.failed_seeds == 1000
+    assert len(campaign.failed) == FAILED_MAX
 
 
-def test_what_a_seed_covered_is_told_in_words(whole: Campaign) -> None:
-    states = {what for topic, what in whole.covered[Family.LEADER] if topic == "states"}
+def test_coverage_items_have_readable_names(finished: Campaign) -> None:
+    states = {item for topic, item in finished.covered[Family.LEADER] if topic == "states"}
     assert "2 follower, 1 leader" in states
-    assert {what for topic, what in whole.covered[Family.LEADERLESS] if topic == "faults"}
+    assert {item for topic, item in finished.covered[Family.LEADERLESS] if topic == "faults"}

@@ -1,4 +1,4 @@
-"""Which planted mistakes the scenarios find that are there to be drawn from."""
+"""The shipped fuzzing scenarios find planted bugs."""
 
 from itertools import product
 
@@ -51,55 +51,55 @@ DYNAMO = "cluster.leaderless=tests.support.faulty.planted_dynamo"
         ),
     ],
 )
-def test_a_planted_mistake_is_found(
+def test_a_planted_bug_is_found(
     schedule: str, settings: list[str], first_seed: int, check: str
 ) -> None:
     raw = load_scenario(schedule, settings).plan.scenario
     family = Family.LEADER if RAFT in settings[0] else Family.LEADERLESS
     seeds = range(first_seed, first_seed + 20)
     results = swarm(raw, schedule, product(seeds, [family]))
-    failed = next(each for each in results if each.failure)
+    failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.check == check
 
 
 @pytest.mark.parametrize(
-    ("protocol", "mistake", "seed", "check"),
+    ("protocol", "bug", "seed", "check"),
     [
-        ("primary_backup", "planted_backups:repeats_one_part", 73000053, "convergence"),
-        ("primary_backup", "planted_backups:refuses_too_early", 73000015, "linearizability"),
+        ("primary_backup", "planted_primary_backup:repeats_one_part", 73000053, "convergence"),
+        ("primary_backup", "planted_primary_backup:refuses_too_early", 73000015, "linearizability"),
         (
             "multi_leader",
-            "planted_leaders:shows_half_copies",
+            "planted_multi_leader:shows_half_copies",
             73000001,
             "Equal writes make equal replicas",
         ),
         ("dynamo", "planted_dynamo:answers_once_it_is_chosen", 73000036, "freshness"),
     ],
 )
-def test_a_storm_finds_mistakes_in_copies_and_conditions(
-    protocol: str, mistake: str, seed: int, check: str
+def test_storm_finds_bugs_in_state_transfer_and_compare_and_set(
+    protocol: str, bug: str, seed: int, check: str
 ) -> None:
-    """``benchmarks/planted_mistakes.py`` counts how many seeds it takes to come to one of these."""
-    planted = swarm_of("storm", protocol, mistake)
-    honest = load_scenario("storm", [f"cluster.{family_of(protocol)}={protocol}"]).plan.scenario
-    found, nothing = (
-        run_seed(raw, "storm", seed, family_of(protocol)) for raw in (planted, honest)
+    """``benchmarks/planted_bugs.py`` counts how many seeds it takes to find these."""
+    planted = swarm_of("storm", protocol, bug)
+    original = load_scenario("storm", [f"cluster.{family_of(protocol)}={protocol}"]).plan.scenario
+    buggy, correct = (
+        run_seed(raw, "storm", seed, family_of(protocol)) for raw in (planted, original)
     )
-    assert found.failure is not None
-    assert (found.failure.check, nothing.failure) == (check, None)
+    assert buggy.failure is not None
+    assert (buggy.failure.check, correct.failure) == (check, None)
 
 
 @pytest.mark.parametrize(
     ("seed", "settings"),
     [
-        # New owners had not got yet what one node had acknowledged, though W = 2.
+        # New owners did not yet have a write that one node had acknowledged, although W = 2.
         (32, {}),
         # The replicas were read back before the node that left had delivered its hints.
         (13, {"anti_entropy": "2s", "read_repair": "off", "write_timeout": "2s"}),
     ],
 )
-def test_a_seed_that_failed_fails_no_more(seed: int, settings: dict[str, str]) -> None:
+def test_regression_seeds_of_leave_with_hints_pass(seed: int, settings: dict[str, str]) -> None:
     drawn = [f"swarm.leaderless.dynamo.{name}=['{value}']" for name, value in settings.items()]
     raw = load_scenario("leave-with-hints", drawn).plan.scenario
     assert judge(simulate_seed(raw, "leave-with-hints", seed, Family.LEADERLESS)) is None

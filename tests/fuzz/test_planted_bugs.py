@@ -1,7 +1,7 @@
-"""Classic mistakes, planted in otherwise honest cores: the swarm finds each and makes it small.
+"""Classic bugs, planted in otherwise correct cores: the fuzzer finds and shrinks each.
 
-Two thousand seeds are the limit for finding one; the first that fails is named here so that the
-suite stays quick, and the search starts a little before it.
+A bug must be found within 2,000 seeds. To keep the suite quick, the search starts shortly before
+the first seed that is known to fail.
 """
 
 import tomllib
@@ -23,10 +23,10 @@ OPERATIONS_MAX = 20
 
 
 @dataclass(frozen=True)
-class Planted:
+class PlantedBug:
     backend: str
-    checks: tuple[str, ...]  # one of them is broken
-    first_seed: int  # that fails, or a few before
+    checks: tuple[str, ...]  # one of them must fail
+    first_seed: int  # the first seed that fails, or a few before it
     tables: dict[str, Any] = field(default_factory=dict)
     limits: dict[str, Any] = field(default_factory=dict)
     operations_max: int = OPERATIONS_MAX
@@ -54,10 +54,10 @@ class Planted:
 SMALL = {"nodes": [3], "clients": [2, 3], "keys": [1, 1], "duration": ["400ms", "1s"]}
 
 
-def transfers(name: str, first_seed: int, fault: str, *checks: str) -> Planted:
-    """Return a mistake in transactions over two ranges, whose leaders change all the time."""
+def transfers(name: str, first_seed: int, fault: str, *checks: str) -> PlantedBug:
+    """Return a bug in transactions over two ranges whose leaders change constantly."""
     settings = {"split_at": "k0002", "balance": "100ms", "snapshot_entries": 5}
-    return Planted(
+    return PlantedBug(
         f"tests.support.faulty.planted_sharded:{name}",
         checks,
         first_seed,
@@ -80,13 +80,13 @@ def transfers(name: str, first_seed: int, fault: str, *checks: str) -> Planted:
 
 
 PLANTED = [
-    Planted("tests.support.faulty.planted_raft:votes_twice", ("One vote per term",), 90),
-    Planted(
+    PlantedBug("tests.support.faulty.planted_raft:votes_twice", ("One vote per term",), 90),
+    PlantedBug(
         "tests.support.faulty.planted_raft:commits_older_terms",
         ("Leader Completeness", "State Machine Safety"),
         885,
-        # Entries one by one over a slow network, and deaths close to each other: a leader has to
-        # die between the first entry that it sends and its own. Otherwise an entry of the new term
+        # Single entries over a slow network, and crashes in quick succession: a leader must
+        # crash after it sends an old entry, and before its own. Otherwise an entry of the new term
         # commits in the same message.
         tables={
             "workload": {"mix": {"get": 0.1, "put": 0.9}},
@@ -117,29 +117,29 @@ PLANTED = [
             "duplicate": 0.0,
         },
     ),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_raft:sends_before_persist",
         ("An entry is durable before it is acknowledged",),
         1,
         limits=SMALL,
     ),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_raft:cuts_what_matches", ("Only a conflict cuts a log",), 1
     ),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_raft:reads_unconfirmed",
         ("Linearizable reads see acknowledged writes",),
         1_265,
         limits={**SMALL, "rate": ["20/s", "60/s"]},
     ),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_sharded:checks_too_early",
         ("Each key has one range",),
         1,
         tables={"leader": {"sharded-checks-too-early": {"split_rate": 5, "count": "50ms"}}},
         limits={"nodes": [3], "keys": [4, 8]},
     ),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_sharded:forgets_votes",
         ("One vote per term", "Terms do not go back"),
         1,
@@ -149,13 +149,13 @@ PLANTED = [
     transfers("forgets_locks", 1, "restart", "A snapshot equals the log that it stands for"),
     transfers("reads_past_locks", 10, "transfer", "money"),
     transfers("loses_decisions", 1, "transfer", "money"),
-    Planted(
+    PlantedBug(
         "tests.support.faulty.planted_dynamo:repair_overwrites",
         ("What a replica has seen only grows",),
         10,
     ),
-    Planted("tests.support.faulty.planted_dynamo:loses_contexts", ("Contexts only grow",), 1),
-    Planted(
+    PlantedBug("tests.support.faulty.planted_dynamo:loses_contexts", ("Contexts only grow",), 1),
+    PlantedBug(
         "tests.support.faulty.planted_dynamo:forgets_its_incarnation",
         ("A dot names one write",),
         20,
@@ -166,11 +166,11 @@ PLANTED = [
 
 @pytest.mark.long
 @pytest.mark.parametrize("planted", PLANTED, ids=lambda planted: planted.backend.split(":")[1])
-def test_a_planted_mistake_is_found_and_made_small(planted: Planted) -> None:
+def test_a_planted_bug_is_found_and_shrunk(planted: PlantedBug) -> None:
     raw, family = planted.scenario(), planted.family
     seeds = range(planted.first_seed, SEEDS_MAX + 1)
     results = swarm(raw, "planted", product(seeds, [family]))
-    failed = next(each for each in results if each.failure)
+    failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.check in planted.checks
 

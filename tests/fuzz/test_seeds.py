@@ -1,4 +1,4 @@
-"""Seeds that draw scenarios, over one process or many, and what is said of them."""
+"""Random scenarios: how a seed generates one, how it is checked, and regression seeds."""
 
 import tomllib
 from collections.abc import Iterable
@@ -44,8 +44,8 @@ BROKEN: dict[str, Any] = {
 }
 
 
-# What storm drew when the seeds below failed.
-STORM_THEN: dict[str, Any] = {
+# The limits of the scenario storm when the regression seeds below failed.
+STORM_BASIC: dict[str, Any] = {
     "nodes": [3, 5],
     "faults": [1, 8],
     "fault_kinds": [
@@ -80,9 +80,9 @@ STORM_THEN: dict[str, Any] = {
     },
 }
 
-# And later.
-STORM_LATER: dict[str, Any] = {
-    **STORM_THEN,
+# The same, with more workloads and Raft settings.
+STORM_EXTENDED: dict[str, Any] = {
+    **STORM_BASIC,
     "workload": {
         "retries": [0, 0, 3],
         "route": ["follow", "follow", "pinned"],
@@ -90,7 +90,7 @@ STORM_LATER: dict[str, Any] = {
     },
     "leader": {
         "raft": {
-            **STORM_THEN["leader"]["raft"],
+            **STORM_BASIC["leader"]["raft"],
             "append_bytes_max": [1, 1048576],
             "inflight_bytes_max": [1, 8388608],
             "uncommitted_entries_max": [4, 65536],
@@ -101,9 +101,9 @@ STORM_LATER: dict[str, Any] = {
 }
 
 
-# And when it had come to replace nodes.
+# The same, with full disks and node replacement.
 STORM_REPLACING: dict[str, Any] = {
-    **STORM_LATER,
+    **STORM_EXTENDED,
     "fault_kinds": [
         *ALL_KINDS,
         "full-disk",
@@ -114,7 +114,7 @@ STORM_REPLACING: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("seed", range(1, 60))
-def test_what_is_drawn_is_a_scenario_within_its_limits(seed: int) -> None:
+def test_a_generated_scenario_is_valid_and_within_its_limits(seed: int) -> None:
     drawn = draw_scenario(SHORT, "short", seed)
     plan = read_scenario(drawn, "short", "drawn").plan
     assert plan.seed == seed
@@ -126,7 +126,7 @@ def test_what_is_drawn_is_a_scenario_within_its_limits(seed: int) -> None:
     for fault in drawn["fault"]:
         assert fault["kind"] in [*ALL_KINDS, "clock", "disk"]
         assert duration_ns(fault.get("for", "0s")) <= 400_000_000
-    # A file says the same.
+    # It survives a round trip through TOML.
     assert tomllib.loads(to_toml(drawn, "a comment\nof two lines")) == drawn
 
 
@@ -154,21 +154,23 @@ def test_variations_of_variations_are_scenarios_with_the_same_cluster(name: str)
             assert drawn["run"]["seed"] != base["run"]["seed"]
 
 
-def test_the_machine_room_is_drawn_where_a_swarm_says_so() -> None:
+def test_simulation_settings_are_drawn_from_the_swarm_table() -> None:
     slow = {"low": "1ms", "high": "50ms"}
     choices = {"network": {"delay": ["90us", slow]}, "processor": {"start": ["5ms"]}}
     raw = {**SHORT, "swarm": {**SHORT["swarm"], "simulation": choices, "settle": "12s"}}
     assert draw_scenario(raw, "s", 1)["run"]["settle"] == "12s"
-    rooms = [draw_scenario(raw, "s", seed)["simulation"] for seed in range(1, 20)]
-    assert all(each["processor"] == {"start": "5ms"} for each in rooms)
-    delays = [each["network"].pop("delay") for each in rooms]
+    simulations = [draw_scenario(raw, "s", seed)["simulation"] for seed in range(1, 20)]
+    assert all(simulation["processor"] == {"start": "5ms"} for simulation in simulations)
+    delays = [simulation["network"].pop("delay") for simulation in simulations]
     assert "90us" in delays
     assert slow in delays
     drawn = [draw_scenario(SHORT, "s", seed)["simulation"] for seed in range(1, 20)]
-    assert [each["network"] for each in rooms] == [each["network"] for each in drawn]
+    assert [simulation["network"] for simulation in simulations] == [
+        scenario["network"] for scenario in drawn
+    ]
 
 
-def test_one_more_kind_of_fault_moves_neither_workload_nor_cluster() -> None:
+def test_more_faults_change_neither_workload_nor_cluster() -> None:
     more = {**SHORT, "swarm": {**SHORT["swarm"], "faults": [0, 12]}}
     for seed in range(1, 10):
         one, other = draw_scenario(SHORT, "s", seed), draw_scenario(more, "s", seed)
@@ -178,7 +180,7 @@ def test_one_more_kind_of_fault_moves_neither_workload_nor_cluster() -> None:
 
 @pytest.mark.parametrize("family", Family)
 @pytest.mark.long
-def test_honest_clusters_keep_their_promises(family: Family) -> None:
+def test_correct_clusters_meet_their_guarantees(family: Family) -> None:
     results = list(swarm(SHORT, "short", product(range(1, 25), [family])))
     assert [result.seed for result in results] == [*range(1, 25)]
     assert not any(result.failure for result in results)
@@ -188,7 +190,7 @@ def test_honest_clusters_keep_their_promises(family: Family) -> None:
 
 
 @pytest.mark.parametrize("family", Family)
-def test_odd_partitions_and_odd_links_break_no_promise(family: Family) -> None:
+def test_unusual_partitions_and_link_faults_violate_no_guarantee(family: Family) -> None:
     tables = {**SHORT, "swarm": {**SHORT["swarm"], "fault_kinds": MORE_KINDS}}
     results = list(swarm(tables, "odd", product(range(1, 13), [family])))
     assert not any(result.failure for result in results)
@@ -196,7 +198,7 @@ def test_odd_partitions_and_odd_links_break_no_promise(family: Family) -> None:
 
 
 @pytest.mark.parametrize("seed", range(1, 12))
-def test_members_that_come_and_go_can_be_drawn(seed: int) -> None:
+def test_membership_changes_can_be_generated(seed: int) -> None:
     limits = {"fault_kinds": ["join", "leave", "transfer", "kill", "replace"], "faults": [4, 12]}
     drawn = draw_scenario({**SHORT, "swarm": {**SHORT["swarm"], **limits}}, "members", seed)
     plan = read_scenario(drawn, "members", "drawn").plan
@@ -210,23 +212,23 @@ def test_a_swarm_without_faults_of_its_own_keeps_those_of_the_scenario() -> None
     faults = [{"kind": "kill", "at": "100ms", "for": "50ms", "target": "n1"}]
     tables = {**SHORT, "fault": faults, "swarm": {**SHORT["swarm"], "faults": [0, 0]}}
     drawn = [draw_scenario(tables, "directed", seed) for seed in (1, 2)]
-    assert [each["fault"] for each in drawn] == [faults, faults]
+    assert [scenario["fault"] for scenario in drawn] == [faults, faults]
     assert drawn[0]["workload"] != drawn[1]["workload"]
 
 
-def test_all_faults_of_a_seed_may_strike_one_node() -> None:
+def test_all_faults_of_a_seed_may_target_one_node() -> None:
     limits = {**SHORT["swarm"], "fault_kinds": ["kill", "one-way"], "faults": [8, 8]}
-    struck = set()
+    affected = set()
     for seed in range(20):
         drawn = draw_scenario({**SHORT, "swarm": {**limits, "one_node": True}}, "one", seed)
         other = draw_scenario({**SHORT, "swarm": limits}, "any", seed)
-        (node,) = {each["target"] for each in drawn["fault"]}
-        struck.add(node)
-        assert [{**each, "target": node} for each in other["fault"]] == drawn["fault"]
-    assert struck > {"n1", "n2", "n3"}
+        (node,) = {scenario["target"] for scenario in drawn["fault"]}
+        affected.add(node)
+        assert [{**fault, "target": node} for fault in other["fault"]] == drawn["fault"]
+    assert affected > {"n1", "n2", "n3"}
 
 
-def test_what_clients_do_and_how_nodes_are_set_is_drawn_from_lists() -> None:
+def test_workload_and_backend_settings_are_drawn_from_lists() -> None:
     limits = {
         **SHORT["swarm"],
         "workload": {"retries": [0, 3], "route": ["follow", "pinned"]},
@@ -235,14 +237,14 @@ def test_what_clients_do_and_how_nodes_are_set_is_drawn_from_lists() -> None:
     }
     raw = {**SHORT, "leader": {"raft": {"pre_vote": False}}, "swarm": limits}
     drawn = [draw_scenario(raw, "lists", seed) for seed in range(30)]
-    found = {(each["workload"]["retries"], each["workload"]["route"]) for each in drawn}
+    found = {(scenario["workload"]["retries"], scenario["workload"]["route"]) for scenario in drawn}
     assert len(found) == 4
-    assert {each["leader"]["raft"]["sessions"] for each in drawn} == {True, False}
-    for each in drawn:
-        plan = read_scenario(each, "lists", "drawn").plan
-        assert plan.clients[0].retries == each["workload"]["retries"]
-        assert each["leader"]["raft"]["pre_vote"] is False
-        assert all(fault["effect"] == "full" for fault in each["fault"])
+    assert {scenario["leader"]["raft"]["sessions"] for scenario in drawn} == {True, False}
+    for scenario in drawn:
+        plan = read_scenario(scenario, "lists", "drawn").plan
+        assert plan.clients[0].retries == scenario["workload"]["retries"]
+        assert scenario["leader"]["raft"]["pre_vote"] is False
+        assert all(fault["effect"] == "full" for fault in scenario["fault"])
     without = {**raw, "swarm": {**limits, "workload": {}}}
     other = draw_scenario(without, "lists", 7)
     assert (other["fault"], other["leader"]) == (drawn[7]["fault"], drawn[7]["leader"])
@@ -251,10 +253,10 @@ def test_what_clients_do_and_how_nodes_are_set_is_drawn_from_lists() -> None:
 
 def first_failure() -> SeedResult:
     results = swarm(BROKEN, "broken", product(range(1, 50), [Family.LEADERLESS]))
-    return next(each for each in results if each.failure)
+    return next(result for result in results if result.failure)
 
 
-def test_a_seed_fails_alike_whenever_it_is_tried() -> None:
+def test_a_failing_seed_is_reproducible() -> None:
     failed = first_failure()
     assert run_seed(BROKEN, "broken", failed.seed, Family.LEADERLESS) == failed
 
@@ -264,73 +266,72 @@ def test_a_seed_that_does_not_fail_is_not_shrunk() -> None:
 
 
 def test_an_interrupted_search_keeps_the_smallest_so_far() -> None:
-    told: list[tuple[int, int, int]] = []
+    reported: list[tuple[int, int, int]] = []
 
     def interrupt(simulations: int, faults: int, operations: int) -> None:
-        told.append((simulations, faults, operations))
-        if len(told) == 3:
+        reported.append((simulations, faults, operations))
+        if len(reported) == 3:
             raise KeyboardInterrupt
 
     seed = first_failure().seed
     shrunk = shrink_seed(BROKEN, "broken", seed, Family.LEADERLESS, progress=interrupt)
     assert shrunk is not None
-    assert (shrunk.faults, shrunk.operations) == told[-1][1:]
+    assert (shrunk.faults, shrunk.operations) == reported[-1][1:]
 
 
 @pytest.mark.parametrize(
     ("family", "seed"),
     [
-        # A sloppy quorum was said to promise that reads see every write.
+        # A sloppy quorum claimed to guarantee that reads see every write.
         (Family.LEADERLESS, 177),
-        # The last reads came while a detector still took the others for dead.
+        # The final reads ran while a failure detector still suspected the other nodes.
         (Family.LEADERLESS, 20783080),
-        # The last reads came while keys were still moving, since a node was leaving.
+        # The final reads ran while keys were still moving, since a node was leaving.
         (Family.LEADERLESS, 360),
-        # A client's home had left when a ring of majorities was made.
+        # A client's home node had left before a majorities-ring partition.
         (Family.LEADER, 348),
-        # The leader left, its answer was lost, and the operator took it for a member for ever.
+        # The leader left, its response was lost, and the operator kept treating it as a member.
         (Family.LEADER, 310),
     ],
 )
-def test_seeds_of_storm_that_once_failed(family: Family, seed: int) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_THEN}
+def test_regression_seeds_of_the_basic_storm_pass(family: Family, seed: int) -> None:
+    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_BASIC}
     assert run_seed(storm, "storm", seed, family).failure is None
 
 
 @pytest.mark.parametrize(
     "seed",
     [
-        # What anti-entropy brought and the end of a hint dropped in one step was called forgotten.
-        # Later: a late read repair left a copy for good with a node that owned the key no more.
+        # A version received by anti-entropy and dropped with a hint in one step counted as lost.
+        # Also, a late read repair left a permanent copy on a node that no longer owned the key.
         21005900,
         21008792,
     ],
 )
-def test_seeds_of_storm_that_failed_later(seed: int) -> None:
-    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_LATER}
+def test_regression_seeds_of_the_extended_storm_pass(seed: int) -> None:
+    storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_EXTENDED}
     assert run_seed(storm, "storm", seed, Family.LEADERLESS).failure is None
 
 
 @pytest.mark.parametrize(
     ("family", "seed"),
     [
-        # A digest came for a read whose coordinator owned the key no more.
+        # A digest arrived for a read whose coordinator no longer owned the key.
         (Family.LEADERLESS, 31001759),
-        # An operator gave up on a change, and took for a member who was none any more, or did
-        # without one who still was.
+        # The operator gave up on a membership change, and then had the wrong list of members.
         *((Family.LEADER, seed) for seed in (31001383, 31001439, 31001590, 31001946)),
         *((Family.LEADER, seed) for seed in (31001975, 31002236)),
-        # Only anti-entropy could mend it, which had not come to every pair of nodes yet.
+        # Only anti-entropy could repair it, and had not yet covered every pair of nodes.
         (Family.LEADERLESS, 50000444),
         (Family.LEADERLESS, 50001837),
-        # A removal was refused after an attempt without an answer, and taken for done.
+        # A removal was refused after an unanswered attempt, and wrongly counted as done.
         (Family.LEADERLESS, 50002060),
-        # A copy stayed for good, for a node that had left while the write was under way.
+        # A copy was kept forever for a node that had left while the write was in flight.
         (Family.LEADERLESS, 53001052),
         (Family.LEADERLESS, 54003856),
     ],
 )
-def test_seeds_of_storm_that_failed_since_nodes_are_replaced(family: Family, seed: int) -> None:
+def test_regression_seeds_with_node_replacement_pass(family: Family, seed: int) -> None:
     storm = {**load_scenario("storm").plan.scenario, "swarm": STORM_REPLACING}
     assert run_seed(storm, "storm", seed, family).failure is None
 
@@ -338,26 +339,26 @@ def test_seeds_of_storm_that_failed_since_nodes_are_replaced(family: Family, see
 @pytest.mark.parametrize(
     ("family", "seed"),
     [
-        # Who had left knew an old leader, and so members that had left as well.
+        # A removed node knew an old leader, and therefore members that had also left.
         (Family.LEADER, "58+313+504"),
-        # A crash took the hint that a copy waited for, and the copy stayed for good.
+        # A crash lost the hint that a copy waited for, so the copy was kept forever.
         (Family.LEADERLESS, "289+387+762"),
     ],
 )
-def test_variations_of_storm_that_once_failed(family: Family, seed: str) -> None:
+def test_regression_variations_of_storm_pass(family: Family, seed: str) -> None:
     storm = {**load_scenario("storm").plan.scenario, "swarm": {**STORM_REPLACING, "replay": 0.3}}
     assert run_seed(storm, "storm", seed, family).failure is None
 
 
-def test_a_write_that_is_committed_late_makes_equal_replicas_differ_for_a_while() -> None:
+def test_a_late_commit_makes_converged_replicas_diverge_briefly() -> None:
     simulated = simulate(load_scenario("tests/support/late_writes.toml").plan, Family.LEADER)
-    differing = [bool(each.differing) for each in simulated.history.samples]
+    differing = [bool(sample.differing) for sample in simulated.history.samples]
     assert [differing[0], any(differing), differing[-1]] == [False, True, False]
     assert judge(simulated) is None
 
 
-def test_last_write_wins_loses_a_later_write_to_a_clock_and_breaks_no_promise() -> None:
-    """Seed 4 of the scenario storm, as it was made small."""
+def test_last_write_wins_loses_a_write_to_clock_skew_without_violating_a_guarantee() -> None:
+    """Seed 4 of the scenario storm, after shrinking."""
     writes = [
         {"client": client, "at": at, "kind": "put", "key": "k0001", "value": client}
         for client, at in (("c1", "1.43s"), ("c2", "1.44s"))
@@ -392,7 +393,7 @@ def test_last_write_wins_loses_a_later_write_to_a_clock_and_breaks_no_promise() 
         ({"cluster": {"regions": ["us-eats", "eu-west"]}}, 'did you mean "us-east"?'),
     ],
 )
-def test_a_mistake_is_told_with_its_place(tables: dict[str, Any], expected: str) -> None:
+def test_an_error_is_reported_with_its_location(tables: dict[str, Any], expected: str) -> None:
     raw = {
         "title": "t",
         "question": "q",
@@ -407,11 +408,11 @@ def test_a_mistake_is_told_with_its_place(tables: dict[str, Any], expected: str)
 
 def flat(tables: Any) -> Iterable[Any]:
     if isinstance(tables, dict):
-        for each in tables.values():
-            yield from flat(each)
+        for child in tables.values():
+            yield from flat(child)
     elif isinstance(tables, list):
-        for each in tables:
-            yield from flat(each)
+        for child in tables:
+            yield from flat(child)
     else:
         yield tables
 
@@ -426,15 +427,21 @@ def test_toml_keeps_awkward_values() -> None:
     assert tomllib.loads(to_toml(tables)) == tables
 
 
-def test_a_last_read_that_was_refused_is_asked_again() -> None:
-    """It asks all replicas, and on a network that loses messages a detector may err any time."""
+def test_a_refused_final_read_is_retried() -> None:
+    """A final read needs all replicas, and on a lossy network any of them may be suspected."""
     storm = dict(load_scenario("tests/support/fast_storm.toml").plan.scenario)
-    # As it was when the seed was found.
+    # The fault kinds with which the seed was found.
     storm["swarm"] = {**storm["swarm"], "fault_kinds": SwarmTable().fault_kinds}
     tables = draw_scenario(storm, "storm", 20783028)
     plan = read_scenario(tables, "storm", "storm.toml").plan
     simulated = simulate(plan, Family.LEADERLESS)
-    final = [each for each in simulated.history.operations if each.phase is Phase.FINAL]
-    assert any(each.outcome is Outcome.FAIL for each in final), "this seed shows it no more"
-    assert {each.key for each in final if each.outcome is Outcome.OK} == set(plan.keys())
+    final = [
+        operation for operation in simulated.history.operations if operation.phase is Phase.FINAL
+    ]
+    assert any(operation.outcome is Outcome.FAIL for operation in final), (
+        "this seed has no failed final read"
+    )
+    assert {operation.key for operation in final if operation.outcome is Outcome.OK} == set(
+        plan.keys()
+    )
     assert judge(simulated) is None

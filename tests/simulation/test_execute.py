@@ -1,4 +1,4 @@
-"""A plan in virtual time: the same history as a real run would leave, and always the same."""
+"""A plan in virtual time: a deterministic history of the same form as that of a real run."""
 
 import subprocess
 import sys
@@ -23,7 +23,7 @@ from tests.support.plans import make_plan
 MS = 1_000_000
 
 
-def both(plan_arguments: dict[str, object]) -> dict[Family, Simulated]:
+def simulate_sides(plan_arguments: dict[str, object]) -> dict[Family, Simulated]:
     plan = make_plan(**plan_arguments)  # type: ignore[arg-type]
     leader = simulate(plan, Family.LEADER)
     return {
@@ -60,7 +60,7 @@ def test_a_history_survives_being_written_and_read(tmp_path: Path) -> None:
 
 
 def test_a_run_without_faults_acknowledges_everything() -> None:
-    for family, simulated in both({"seconds": 1.0}).items():
+    for family, simulated in simulate_sides({"seconds": 1.0}).items():
         history = simulated.history
         assert not history.problems
         outcomes = {operation.outcome for operation in history.operations}
@@ -72,20 +72,27 @@ def test_a_run_without_faults_acknowledges_everything() -> None:
             assert findings["linearizability"].verdict is Verdict.VALID
 
 
-def test_the_plan_asks_both_sides_for_the_same_operations() -> None:
-    asked = [
+def test_both_sides_get_the_same_operations() -> None:
+    requested = [
         [
-            (each.client, each.intended_ns - simulated.history.load_start_ns, each.kind, each.key)
-            for each in sorted(simulated.history.operations, key=lambda each: each.index)
-            if each.phase is Phase.LOAD
+            (
+                operation.client,
+                operation.intended_ns - simulated.history.load_start_ns,
+                operation.kind,
+                operation.key,
+            )
+            for operation in sorted(
+                simulated.history.operations, key=lambda operation: operation.index
+            )
+            if operation.phase is Phase.LOAD
         ]
-        for simulated in both({"seconds": 1.0}).values()
+        for simulated in simulate_sides({"seconds": 1.0}).values()
     ]
-    assert sorted(asked[0], key=str) == sorted(asked[1], key=str)
-    assert len(asked[0]) > 100
+    assert sorted(requested[0], key=str) == sorted(requested[1], key=str)
+    assert len(requested[0]) > 100
 
 
-def test_faults_strike_the_same_nodes_on_both_sides_and_leave_evidence() -> None:
+def test_faults_affect_the_same_nodes_on_both_sides_and_leave_evidence() -> None:
     faults = (
         fault(1, FaultKind.KILL, 200, 600, "leader"),
         fault(2, FaultKind.PARTITION, 700, 900, "random", shape=PartitionShape.ISOLATE),
@@ -94,7 +101,7 @@ def test_faults_strike_the_same_nodes_on_both_sides_and_leave_evidence() -> None
         fault(5, FaultKind.DELAY, 1300, 1500, "n4", delay_ns=20 * MS, jitter_ns=5 * MS),
         fault(6, FaultKind.RESTART, 1600, 1600, "n5"),
     )
-    sides = both({"seconds": 2.5, "faults": faults})
+    sides = simulate_sides({"seconds": 2.5, "faults": faults})
     records = {family: simulated.history.faults for family, simulated in sides.items()}
     for family, simulated in sides.items():
         assert simulated.broken is None
@@ -106,11 +113,11 @@ def test_faults_strike_the_same_nodes_on_both_sides_and_leave_evidence() -> None
             assert record.healed_ns is not None
             assert record.problem is None
         assert not simulated.history.problems
-    struck = [[record.nodes for record in records[family]] for family in Family]
-    assert struck[0] == struck[1]
+    affected = [[record.nodes for record in records[family]] for family in Family]
+    assert affected[0] == affected[1]
 
 
-def test_a_leader_that_died_is_replaced_after_about_an_election_timeout() -> None:
+def test_a_killed_leader_is_replaced_after_about_an_election_timeout() -> None:
     outages_ms = []
     for seed in range(5):
         plan = make_plan(
@@ -123,7 +130,7 @@ def test_a_leader_that_died_is_replaced_after_about_an_election_timeout() -> Non
     assert max(outages_ms) < 1500
 
 
-def test_a_fault_that_nobody_plays_the_part_for_says_so() -> None:
+def test_a_fault_whose_target_role_is_vacant_reports_a_problem() -> None:
     faults = (
         fault(1, FaultKind.PARTITION, 100, 900, "n1", shape=PartitionShape.HALVES),
         *(fault(number, FaultKind.KILL, 50, 900, f"n{number}") for number in (2, 3, 4)),
@@ -151,7 +158,7 @@ def test_clients_on_the_minority_side_of_a_partition_are_not_acknowledged() -> N
     plan = make_plan(seconds=2.0, clients=5, faults=faults, route=Route.PINNED)
     history = simulate(plan, Family.LEADER).history
     minority = history.faults[0].nodes
-    cut_off = {client for client, home in history.clients.items() if home in minority}
+    isolated = {client for client, home in history.clients.items() if home in minority}
     begun_ns = history.load_start_ns + 300 * MS
     acknowledged = {
         operation.client
@@ -161,8 +168,8 @@ def test_clients_on_the_minority_side_of_a_partition_are_not_acknowledged() -> N
         and operation.invoke_ns > begun_ns
         and (operation.complete_ns or 0) < history.load_start_ns + 1800 * MS
     }
-    assert len(cut_off) == 2
-    assert not acknowledged & cut_off
+    assert len(isolated) == 2
+    assert not acknowledged & isolated
 
 
 def test_a_slow_processor_makes_a_leader_saturate() -> None:
@@ -183,25 +190,25 @@ def test_closed_loops_stop_with_the_load() -> None:
     plan = make_plan(seconds=0.5, clients=3, rate_per_s=None)
     for family in Family:
         history = simulate(plan, family).history
-        load = [each for each in history.operations if each.phase is Phase.LOAD]
-        assert max(each.invoke_ns for each in load) < history.load_end_ns
+        load = [operation for operation in history.operations if operation.phase is Phase.LOAD]
+        assert max(operation.invoke_ns for operation in load) < history.load_end_ns
         assert len(load) > 200
 
 
-def test_progress_is_told_in_virtual_time() -> None:
-    told: list[Progress] = []
+def test_progress_is_reported_in_virtual_time() -> None:
+    updates: list[Progress] = []
     plan = make_plan(seconds=0.5)
-    simulated = simulate(plan, Family.LEADERLESS, tell=told.append)
+    simulated = simulate(plan, Family.LEADERLESS, tell=updates.append)
     stages = [stage for stage in Stage if stage is not Stage.PRELOADING]
-    assert list(dict.fromkeys(each.stage for each in told)) == stages
-    loading = [each for each in told if each.stage is Stage.LOADING]
+    assert list(dict.fromkeys(update.stage for update in updates)) == stages
+    loading = [update for update in updates if update.stage is Stage.LOADING]
     assert len(loading) == 6, "at its start, and every 100 ms"
-    assert all(0 <= each.elapsed_ns <= each.total_ns == 500 * MS for each in loading)
-    assert loading[-1].ok <= told[-1].ok == len(simulated.history.operations)
+    assert all(0 <= update.elapsed_ns <= update.total_ns == 500 * MS for update in loading)
+    assert loading[-1].ok <= updates[-1].ok == len(simulated.history.operations)
 
 
 @pytest.mark.parametrize("family", Family)
-def test_what_is_not_synced_is_not_waited_for(family: Family) -> None:
+def test_no_sync_time_is_recorded_with_sync_off(family: Family) -> None:
     plan = make_plan(seconds=0.5)
     synced = simulate(plan, family).history
     unsynced = simulate(replace(plan, sync="off"), family).history

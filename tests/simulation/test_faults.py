@@ -1,4 +1,4 @@
-"""Every kind of fault in virtual time: what it does, its evidence, and what it leaves behind."""
+"""Every kind of fault in virtual time: its effect, its evidence, and the state after healing."""
 
 from dataclasses import replace
 
@@ -30,7 +30,7 @@ READS_AND_WRITES = DrawnWorkload(
 )
 
 
-def only(family: Family, planned: PlannedFault) -> PlannedFault:
+def for_one_side(family: Family, planned: PlannedFault) -> PlannedFault:
     """Return the fault for one side only."""
     return replace(
         planned, targets={family: planned.targets[family]}, shared_target=False, until_ns=None
@@ -52,7 +52,9 @@ def run(
 
 
 def record(simulated: Simulated, number: int = 1) -> FaultRecord:
-    return next(each for each in simulated.history.faults if each.number == number)
+    return next(
+        fault_record for fault_record in simulated.history.faults if fault_record.number == number
+    )
 
 
 def test_a_spare_joins_and_leaves_again() -> None:
@@ -71,13 +73,15 @@ def test_a_spare_joins_and_leaves_again() -> None:
     assert joined.healed_ns > joined.injected_ns, "it takes a while to start a process"
     assert left.evidence == ["n1 answered: heard of remove_member"]
     assert simulated.history.nodes == ["n1", "n2", "n3", "n4", "n5", "n6"]
-    started = [each.node for each in simulated.history.events if each.name == "role_changed"]
+    started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n7 was never needed"
-    assert "n6" not in {each.node for each in simulated.history.contents}, "it is no member"
+    assert "n6" not in {replica.node for replica in simulated.history.contents}, (
+        "it is not a member"
+    )
 
 
-def test_a_node_that_is_replaced_stays_dead_and_a_spare_is_in_its_place() -> None:
-    """Also when another fault that had killed it is over."""
+def test_a_replaced_node_stays_down_and_a_spare_takes_its_place() -> None:
+    """Even when an earlier fault that killed it is healed."""
     killed = fault(1, FaultKind.KILL, 200, 700, "n2")
     replaced = replace(fault(2, FaultKind.REPLACE, 300, 0, "n2"), spare="n6")
     simulated = run(killed, replaced, spares=1)
@@ -88,56 +92,58 @@ def test_a_node_that_is_replaced_stays_dead_and_a_spare_is_in_its_place() -> Non
         "n6 is unspecified",
     ]
     assert record(simulated, 2).effective
-    started = [each.node for each in simulated.history.events if each.name == "role_changed"]
+    started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n2 once"
-    assert "n2" not in {each.node for each in simulated.history.contents}
+    assert "n2" not in {replica.node for replica in simulated.history.contents}
 
 
 def test_a_pause_may_end_after_its_node_was_replaced() -> None:
-    """What was in force on its machine is told to nobody then."""
-    jumped = clocks(1, "n2", 250, 350, ClockFault(offset_ns=MILLISECOND_NS))
+    """The faults of its machine are then not applied to any process."""
+    jumped = clock_fault(1, "n2", 250, 350, ClockFault(offset_ns=MILLISECOND_NS))
     paused = fault(2, FaultKind.PAUSE, 400, 1100, "n2")
     replaced = replace(fault(3, FaultKind.REPLACE, 500, 0, "n2"), spare="n6")
     simulated = run(jumped, paused, replaced, spares=1)
     assert record(simulated, 3).effective
-    started = [each.node for each in simulated.history.events if each.name == "role_changed"]
+    started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n2 once"
 
 
-def test_a_node_is_started_again_if_nobody_would_replace_it() -> None:
+def test_a_node_is_restarted_if_its_replacement_is_refused() -> None:
     replaced = replace(fault(1, FaultKind.REPLACE, 300, 0, "n2"), spare="n6")
     simulated = run(replaced, spares=1, leaderless="tests.support.harness.echo_core:stubborn")
     assert not record(simulated).effective
     assert record(simulated).evidence == [
-        "n2 died (virtual process 1); 0 commits under way were lost",
+        "n2 was killed (virtual process 1); 0 commits in flight were lost",
         "n6 was started",
         "n1 refused: as it is, it stays",
         "n2 was started again",
     ]
-    started = [each.node for each in simulated.history.events if each.name == "role_changed"]
+    started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n2", "n3", "n4", "n5", "n6"]
-    assert "n6" not in {each.node for each in simulated.history.contents}, "it is no member"
+    assert "n6" not in {replica.node for replica in simulated.history.contents}, (
+        "it is not a member"
+    )
 
 
-def test_a_node_that_was_replaced_stays_dead_although_nobody_said_so() -> None:
-    """The operator gives up, and sees who is a member."""
+def test_a_replaced_node_stays_down_even_without_a_confirmation() -> None:
+    """The operator gives up on the command, and looks up the membership."""
     replaced = replace(fault(1, FaultKind.REPLACE, 300, 0, "n2"), spare="n6")
     simulated = run(replaced, spares=1, leaderless="tests.support.harness.echo_core:mute")
     assert not record(simulated).effective
     assert record(simulated).problem == "n5 refused: it was not done in time"
-    started = [each.node for each in simulated.history.events if each.name == "role_changed"]
+    started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n2 once"
-    assert "n2" not in {each.node for each in simulated.history.contents}
+    assert "n2" not in {replica.node for replica in simulated.history.contents}
 
 
-def test_a_side_that_is_not_meant_does_not_hear_of_a_fault() -> None:
-    planned = only(Family.LEADER, fault(1, FaultKind.TRANSFER, 200, 0, "n2"))
+def test_a_fault_for_one_side_is_not_injected_on_the_other() -> None:
+    planned = for_one_side(Family.LEADER, fault(1, FaultKind.TRANSFER, 200, 0, "n2"))
     assert run(planned).history.faults == []
-    there = run(planned, family=Family.LEADER).history.faults
-    assert [each.number for each in there] == [1]
+    applied = run(planned, family=Family.LEADER).history.faults
+    assert [fault_record.number for fault_record in applied] == [1]
 
 
-def test_the_leadership_goes_to_whoever_is_best_placed_unless_the_plan_says() -> None:
+def test_a_leadership_transfer_names_a_target_only_if_the_plan_does() -> None:
     simulated = run(fault(1, FaultKind.TRANSFER, 200, 0, "all"))
     assert record(simulated).words == "transfer the leadership"
     assert record(simulated).evidence == ["n1 answered: heard of transfer_leadership"]
@@ -146,28 +152,28 @@ def test_the_leadership_goes_to_whoever_is_best_placed_unless_the_plan_says() ->
     assert record(named).evidence[-1] == "n4 is unspecified"
 
 
-def test_a_wiped_node_comes_back_with_nothing() -> None:
+def test_a_wiped_node_restarts_with_an_empty_disk() -> None:
     simulated = run(fault(1, FaultKind.WIPE, 600, 900, "n2"))
     wiped = record(simulated)
     assert wiped.effective, wiped
     assert wiped.kind == "wipe"
-    assert any("records of n2 are gone" in words for words in wiped.evidence)
+    assert any("records of n2 were erased" in text for text in wiped.evidence)
     starts = [
-        each.fields["recovered_records"]
-        for each in simulated.history.events
-        if (each.name, each.node) == ("node_started", "n2")
+        event.fields["recovered_records"]
+        for event in simulated.history.events
+        if (event.name, event.node) == ("node_started", "n2")
     ]
     assert starts == [0, 0]
 
 
-def test_several_nodes_are_struck_at_once_and_each_leaves_evidence() -> None:
+def test_a_fault_on_several_nodes_leaves_evidence_for_each() -> None:
     simulated = run(
         fault(1, FaultKind.KILL, 300, 500, "n1,n2"), fault(2, FaultKind.PAUSE, 1150, 1250, "all")
     )
     killed, paused = record(simulated), record(simulated, 2)
     assert killed.nodes == ["n1", "n2"]
-    assert sum("died" in words for words in killed.evidence) == 2
-    assert sum("started again" in words for words in killed.evidence) == 2
+    assert sum("was killed" in text for text in killed.evidence) == 2
+    assert sum("started again" in text for text in killed.evidence) == 2
     assert len(paused.nodes) == 5
     assert paused.effective, paused
 
@@ -177,20 +183,22 @@ def test_a_leader_that_stutters_is_slow_and_stays_the_leader() -> None:
     slow = run(planned, family=Family.LEADER).history
     [stuttering] = slow.faults
     assert stuttering.effective, stuttering
-    [words] = stuttering.evidence
-    assert words == f"{stuttering.nodes[0]} stood still 25 times for 20ms"
+    [text] = stuttering.evidence
+    assert text == f"{stuttering.nodes[0]} stood still 25 times for 20ms"
     waited_ms = [
-        (each.complete_ns - each.invoke_ns) / MILLISECOND_NS
-        for each in slow.operations
-        if each.outcome is Outcome.OK and each.phase is Phase.LOAD and each.complete_ns is not None
-        if (stuttering.injected_ns or 0) < each.invoke_ns < (stuttering.healed_ns or 0)
+        (operation.complete_ns - operation.invoke_ns) / MILLISECOND_NS
+        for operation in slow.operations
+        if operation.outcome is Outcome.OK
+        and operation.phase is Phase.LOAD
+        and operation.complete_ns is not None
+        if (stuttering.injected_ns or 0) < operation.invoke_ns < (stuttering.healed_ns or 0)
     ]
-    assert sum(each > 5 for each in waited_ms) > len(waited_ms) / 4
-    leaders = [each for each in slow.events if each.fields.get("role") == "leader"]
+    assert sum(latency_ms > 5 for latency_ms in waited_ms) > len(waited_ms) / 4
+    leaders = [event for event in slow.events if event.fields.get("role") == "leader"]
     assert len(leaders) == 1
 
 
-def test_one_of_two_that_was_down_already_is_no_evidence() -> None:
+def test_a_target_that_is_already_down_is_reported_as_a_problem() -> None:
     simulated = run(
         fault(1, FaultKind.KILL, 300, 900, "n1"), fault(2, FaultKind.PAUSE, 400, 500, "n1,n2")
     )
@@ -202,31 +210,31 @@ def test_a_leader_that_only_sends_keeps_its_followers_and_commits_nothing() -> N
     """Heartbeats go out and no acknowledgement comes back: check-quorum has to notice."""
     planned = fault(1, FaultKind.PARTITION, 300, 1300, "leader", shape=PartitionShape.ONE_WAY)
     simulated = run(planned, family=Family.LEADER)
-    cut = record(simulated)
-    assert cut.effective, cut
-    assert cut.injected_ns is not None
-    assert cut.healed_ns is not None
-    leader = cut.nodes[0]
+    partition = record(simulated)
+    assert partition.effective, partition
+    assert partition.injected_ns is not None
+    assert partition.healed_ns is not None
+    leader = partition.nodes[0]
     acknowledged = [
-        each
-        for each in simulated.history.operations
-        if each.outcome is Outcome.OK
-        and each.phase is Phase.LOAD
-        and each.kind.is_write
-        and each.node == leader
-        and cut.injected_ns < each.invoke_ns
-        and (each.complete_ns or 0) < cut.healed_ns
+        operation
+        for operation in simulated.history.operations
+        if operation.outcome is Outcome.OK
+        and operation.phase is Phase.LOAD
+        and operation.kind.is_write
+        and operation.node == leader
+        and partition.injected_ns < operation.invoke_ns
+        and (operation.complete_ns or 0) < partition.healed_ns
     ]
     assert not acknowledged
     leaders = {
-        each.node
-        for each in simulated.history.events
-        if each.name == "role_changed" and each.fields["role"] == "leader"
+        event.node
+        for event in simulated.history.events
+        if event.name == "role_changed" and event.fields["role"] == "leader"
     }
-    assert len(leaders) > 1, "the others elect somebody whom they can answer"
+    assert len(leaders) > 1, "the others elect a leader that they can reach"
 
 
-def test_with_a_majorities_ring_everybody_goes_on_somehow() -> None:
+def test_a_majorities_ring_takes_effect_and_has_no_sides() -> None:
     planned = fault(1, FaultKind.PARTITION, 300, 1200, "all", shape=PartitionShape.MAJORITIES_RING)
     for family in Family:
         simulated = run(planned, family=family)
@@ -235,7 +243,7 @@ def test_with_a_majorities_ring_everybody_goes_on_somehow() -> None:
 
 
 @pytest.mark.parametrize("family", Family)
-def test_every_fault_of_links_counts_what_it_did(family: Family) -> None:
+def test_every_link_fault_counts_the_affected_messages(family: Family) -> None:
     faults = (
         fault(1, FaultKind.JITTER, 100, 1400, "all", jitter_ns=20 * MILLISECOND_NS),
         fault(2, FaultKind.DUPLICATE, 100, 1400, "n2", duplicate=0.5, hold_ns=MILLISECOND_NS),
@@ -249,11 +257,11 @@ def test_every_fault_of_links_counts_what_it_did(family: Family) -> None:
     ):
         found = record(simulated, number)
         assert found.effective, found
-        (words,) = found.evidence
-        assert f" {verb} on " in words
+        (text,) = found.evidence
+        assert f" {verb} on " in text
 
 
-def test_a_narrow_link_is_slow_by_what_it_has_to_send() -> None:
+def test_a_bandwidth_limit_reduces_write_throughput() -> None:
     """Puts of 1,000 bytes over links that carry 4,000 bytes a second: most wait, many are lost."""
     narrow = fault(1, FaultKind.BANDWIDTH, 100, 1400, "leader", bytes_per_s=4_000)
     plan = make_plan(
@@ -262,26 +270,33 @@ def test_a_narrow_link_is_slow_by_what_it_has_to_send() -> None:
     slow = simulate(plan, Family.LEADER).history
     fast = simulate(replace(plan, faults=()), Family.LEADER).history
     acknowledged = [
-        sum(each.outcome is Outcome.OK and each.kind.is_write for each in history.operations)
+        sum(
+            operation.outcome is Outcome.OK and operation.kind.is_write
+            for operation in history.operations
+        )
         for history in (slow, fast)
     ]
     assert slow.faults[0].effective
     assert acknowledged[0] < acknowledged[1] / 2
 
 
-def clocks(number: int, target: str, at_ms: int, until_ms: int, clock: ClockFault) -> PlannedFault:
+def clock_fault(
+    number: int, target: str, at_ms: int, until_ms: int, clock: ClockFault
+) -> PlannedFault:
     return replace(fault(number, FaultKind.CLOCK, at_ms, until_ms, target), clock=clock)
 
 
-def disks(number: int, target: str, at_ms: int, until_ms: int, disk: DiskFault) -> PlannedFault:
+def disk_fault(
+    number: int, target: str, at_ms: int, until_ms: int, disk: DiskFault
+) -> PlannedFault:
     return replace(fault(number, FaultKind.DISK, at_ms, until_ms, target), disk=disk)
 
 
-def test_clocks_go_wrong_and_are_put_right_again() -> None:
+def test_clock_faults_are_injected_and_healed() -> None:
     simulated = run(
-        clocks(1, "n1", 200, 1000, ClockFault(offset_ns=-2_000 * MILLISECOND_NS)),
-        clocks(2, "n2", 200, 1200, ClockFault(drift_ppm=1000)),
-        clocks(3, "n3", 200, 1230, ClockFault(10 * MILLISECOND_NS, 0, 50 * MILLISECOND_NS)),
+        clock_fault(1, "n1", 200, 1000, ClockFault(offset_ns=-2_000 * MILLISECOND_NS)),
+        clock_fault(2, "n2", 200, 1200, ClockFault(drift_ppm=1000)),
+        clock_fault(3, "n3", 200, 1230, ClockFault(10 * MILLISECOND_NS, 0, 50 * MILLISECOND_NS)),
     )
     assert record(simulated).evidence == [
         "the wall clock of n1 was right and is 2000.000 ms behind now",
@@ -294,14 +309,14 @@ def test_clocks_go_wrong_and_are_put_right_again() -> None:
     assert record(simulated, 3).evidence == [
         "the wall clock of n3 was right and is 10.000 ms ahead now",
         "the wall clock of n3 was 10.000 ms ahead and is right again",
-    ], "after 20 changes it is there again"
-    assert all(each.effective for each in simulated.history.faults)
+    ], "after 20 jumps it is ahead again"
+    assert all(fault_record.effective for fault_record in simulated.history.faults)
 
 
-def test_disks_are_slow_and_stuck_and_say_so() -> None:
+def test_slow_and_stalled_disks_leave_evidence() -> None:
     simulated = run(
-        disks(1, "n1", 200, 700, DiskFault(DiskEffect.SLOW, 20 * MILLISECOND_NS)),
-        disks(2, "n2", 200, 700, DiskFault(DiskEffect.STALL)),
+        disk_fault(1, "n1", 200, 700, DiskFault(DiskEffect.SLOW, 20 * MILLISECOND_NS)),
+        disk_fault(2, "n2", 200, 700, DiskFault(DiskEffect.STALL)),
     )
     slow, stuck = record(simulated), record(simulated, 2)
     assert slow.effective, slow
@@ -309,49 +324,53 @@ def test_disks_are_slow_and_stuck_and_say_so() -> None:
     assert stuck.evidence == ["1 syncs of n2 were stuck"]
 
 
-def test_a_node_with_a_full_disk_ends_and_acknowledges_nothing_that_it_cannot_keep() -> None:
-    simulated = run(disks(1, "n1", 300, 800, DiskFault(DiskEffect.FULL)), family=Family.LEADERLESS)
+def test_a_node_with_a_full_disk_exits_and_acknowledges_no_more_writes() -> None:
+    simulated = run(
+        disk_fault(1, "n1", 300, 800, DiskFault(DiskEffect.FULL)), family=Family.LEADERLESS
+    )
     full = record(simulated)
     assert full.effective, full
-    assert full.evidence == ["n1 ended: a write was refused", "n1 was started again"]
-    stops = [each for each in simulated.history.events if each.name == "node_stopping"]
-    assert [(each.node, each.fields["reason"]) for each in stops] == [("n1", "the disk is full")]
+    assert full.evidence == ["n1 exited: its disk refused a write", "n1 was started again"]
+    stops = [event for event in simulated.history.events if event.name == "node_stopping"]
+    assert [(event.node, event.fields["reason"]) for event in stops] == [("n1", "the disk is full")]
     during = [
-        each
-        for each in simulated.history.operations
-        if each.node == "n1" and each.kind.is_write and each.outcome is Outcome.OK
-        if stops[0].time_ns < (each.complete_ns or 0) < (full.healed_ns or 0)
+        operation
+        for operation in simulated.history.operations
+        if operation.node == "n1" and operation.kind.is_write and operation.outcome is Outcome.OK
+        if stops[0].time_ns < (operation.complete_ns or 0) < (full.healed_ns or 0)
     ]
     assert not during
 
 
-def test_a_write_that_is_refused_as_the_disk_gets_room_again_ends_the_node_all_the_same() -> None:
-    """It died in the same instant, and nobody started it again."""
+def test_a_write_refused_just_as_the_disk_is_healed_still_restarts_the_node() -> None:
+    """Regression test: it exited at the moment of healing, and was never restarted."""
     simulated = run(
-        disks(1, "n1", 300, 800, DiskFault(DiskEffect.STALL)),
-        disks(2, "n1", 500, 800, DiskFault(DiskEffect.FULL)),
+        disk_fault(1, "n1", 300, 800, DiskFault(DiskEffect.STALL)),
+        disk_fault(2, "n1", 500, 800, DiskFault(DiskEffect.FULL)),
         family=Family.LEADER,
     )
-    expected = ["n1 ended: a write was refused", "n1 was started again"]
+    expected = ["n1 exited: its disk refused a write", "n1 was started again"]
     assert record(simulated, 2).evidence == expected
 
 
-def test_what_was_not_synced_is_lost_with_the_power_and_only_then() -> None:
-    lost = disks(1, "n1", 900, 1000, DiskFault(DiskEffect.LOSE_UNSYNCED))
+def test_power_loss_discards_only_unsynced_writes() -> None:
+    lost = disk_fault(1, "n1", 900, 1000, DiskFault(DiskEffect.LOSE_UNSYNCED))
     plan = make_plan(seconds=1.5, faults=(lost,), leaderless=ECHO, workload=READS_AND_WRITES)
     kept = {}
     for sync in ("always", "off"):
         history = simulate(replace(plan, sync=sync), Family.LEADERLESS).history
         assert history.faults[0].effective
-        starts = [each for each in history.events if each.name == "node_started"]
-        kept[sync] = [each.fields["recovered_records"] for each in starts if each.node == "n1"][-1]
+        starts = [event for event in history.events if event.name == "node_started"]
+        kept[sync] = [event.fields["recovered_records"] for event in starts if event.node == "n1"][
+            -1
+        ]
     assert kept["always"] > 0
     assert kept["off"] == 0
 
 
-def test_a_paused_node_that_is_restarted_goes_on_first() -> None:
-    """Or neither ended, the restart nor the pause (seed 136 of the storm)."""
+def test_a_paused_node_is_resumed_before_it_is_restarted() -> None:
+    """Otherwise neither the restart nor the pause ends (seed 136 of storm)."""
     simulated = run(
         fault(1, FaultKind.PAUSE, 300, 900, "n2"), fault(2, FaultKind.RESTART, 500, 0, "n2")
     )
-    assert record(simulated, 2).evidence[0] == "n2 ended cleanly"
+    assert record(simulated, 2).evidence[0] == "n2 shut down cleanly"

@@ -1,4 +1,4 @@
-"""Every invariant of a family is broken by some mistake, and kept by the honest core."""
+"""Every invariant of a family is violated by some planted bug, and holds in the correct core."""
 
 from contextlib import nullcontext
 from itertools import product
@@ -32,7 +32,7 @@ def scenario(backend: str) -> dict[str, Any]:
     [
         (
             "raft:leads_unelected",
-            # Whoever sees it first: the watcher, or the core that hears of two leaders.
+            # Either the watcher detects it first, or a core that learns of two leaders.
             ("Election Safety", "a term has one leader at most"),
         ),
         ("raft:alters_entries", ("Log Matching",)),
@@ -47,17 +47,17 @@ def scenario(backend: str) -> dict[str, Any]:
         ("dynamo:sends_before_it_persists", ("An acknowledged write is durable",)),
     ],
 )
-def test_a_mistake_breaks_its_invariant(name: str, checks: tuple[str, ...]) -> None:
+def test_a_planted_bug_violates_its_invariant(name: str, checks: tuple[str, ...]) -> None:
     backend = f"tests.support.faulty.planted_{name}"
     family = Family.LEADER if "raft" in name else Family.LEADERLESS
     results = swarm(scenario(backend), name, product(range(1, 300), [family]))
-    failed = next(each for each in results if each.failure)
+    failed = next(result for result in results if result.failure)
     assert failed.failure is not None
     assert failed.failure.in_flight
     assert failed.failure.check in checks, failed.failure
 
 
-def test_invariants_are_found_beside_a_package_or_inside_a_module() -> None:
+def test_invariants_are_found_in_a_package_or_a_module() -> None:
     nodes = ("n1", "n2", "n3")
 
     for path, settings, expected in (
@@ -72,7 +72,7 @@ def test_invariants_are_found_beside_a_package_or_inside_a_module() -> None:
 
 
 @pytest.mark.parametrize(
-    ("level", "ppm", "judged"),
+    ("level", "ppm", "checked"),
     [
         (storage_pb2.CONSISTENCY_LEASE, 0, True),
         (storage_pb2.CONSISTENCY_LEASE, 50_000, True),
@@ -82,8 +82,8 @@ def test_invariants_are_found_beside_a_package_or_inside_a_module() -> None:
         (storage_pb2.CONSISTENCY_LOCAL, 0, False),
     ],
 )
-def test_a_lease_promises_what_the_rates_of_clocks_allow(
-    level: storage_pb2.Consistency, ppm: int, judged: bool
+def test_lease_reads_are_checked_only_within_the_clock_drift_bound(
+    level: storage_pb2.Consistency, ppm: int, checked: bool
 ) -> None:
     watcher = RaftInvariants(RaftSettings(clock_drift_max=0.1), ("n1", "n2"))
     written = storage_pb2.PutResponse(served=storage_pb2.Served(log_index=7))
@@ -91,10 +91,10 @@ def test_a_lease_promises_what_the_rates_of_clocks_allow(
     old = storage_pb2.GetResponse(served=storage_pb2.Served(log_index=6))
     watcher.clock_runs("n1", 0)
     watcher.clock_runs("n2", ppm)
-    watcher.clock_runs("n2", 0)  # a lease of that time may last on
+    watcher.clock_runs("n2", 0)  # a lease from before may still be running
     watcher._seen["n1"].commit_index = 7
     watcher.replied("n1", storage_pb2.PutRequest(key="k"), written)
     watcher.submitted("n1", read)
 
-    with pytest.raises(AssertionError, match=r"§6\.4") if judged else nullcontext():
+    with pytest.raises(AssertionError, match=r"§6\.4") if checked else nullcontext():
         watcher.replied("n1", read, old)

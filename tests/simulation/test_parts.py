@@ -1,4 +1,4 @@
-"""The small parts of the simulation: time, chance, clocks, disks, distances."""
+"""The small parts of the simulation: time, randomness, clocks, disks, distances."""
 
 from math import acos, cos, radians, sin
 from random import Random
@@ -18,7 +18,7 @@ from replication.simulation.loop import Timeline
 MS = 1_000_000
 
 
-def test_actions_of_one_moment_happen_in_the_order_in_which_they_were_added() -> None:
+def test_simultaneous_actions_run_in_insertion_order() -> None:
     timeline = Timeline()
     done: list[str] = []
     for name in "abc":
@@ -30,7 +30,7 @@ def test_actions_of_one_moment_happen_in_the_order_in_which_they_were_added() ->
     assert timeline.now_ns == 5
 
 
-def test_what_is_due_later_waits() -> None:
+def test_an_action_does_not_run_before_its_time() -> None:
     timeline = Timeline()
     done: list[str] = []
     timeline.at(10, done.append, "late")
@@ -40,7 +40,7 @@ def test_what_is_due_later_waits() -> None:
 
 
 @pytest.mark.parametrize(
-    ("delay", "middle_ns", "p99_ns"),
+    ("delay", "median_ns", "p99_ns"),
     [
         (Constant(7 * MS), 7 * MS, 7 * MS),
         (Uniform(2 * MS, 4 * MS), 3 * MS, 3.98 * MS),
@@ -48,10 +48,10 @@ def test_what_is_due_later_waits() -> None:
         (Lognormal(1 * MS, 0.5), 1 * MS, 3.2 * MS),
     ],
 )
-def test_delays_have_the_shape_they_promise(delay: Delay, middle_ns: float, p99_ns: float) -> None:
+def test_delays_follow_their_distribution(delay: Delay, median_ns: float, p99_ns: float) -> None:
     draw = delay.sampler(Random(1))
     drawn = [draw() for _ in range(20_000)]
-    assert median(drawn) == pytest.approx(middle_ns, rel=0.03)
+    assert median(drawn) == pytest.approx(median_ns, rel=0.03)
     assert quantiles(drawn, n=100)[98] == pytest.approx(p99_ns, rel=0.1)
     assert min(drawn) > 0
 
@@ -61,9 +61,7 @@ def test_delays_have_the_shape_they_promise(delay: Delay, middle_ns: float, p99_
     start_ns=st.integers(0, 10**15),
     ahead_ns=st.integers(0, 10**13),
 )
-def test_a_clock_reaches_a_reading_at_the_moment_it_names(
-    ppm: int, start_ns: int, ahead_ns: int
-) -> None:
+def test_a_clock_predicts_when_it_reaches_a_reading(ppm: int, start_ns: int, ahead_ns: int) -> None:
     clock = FaultyClock()
     clock.set(start_ns, ClockFault(drift_ppm=ppm))
     wanted_ns = clock.local_ns(start_ns) + ahead_ns
@@ -102,14 +100,16 @@ PLACES = {  # degrees north and east
 
 
 def least_round_trip_ns(one: str, other: str) -> float:
-    """Return what light needs in fibre, there and back along the great circle."""
-    (north, east), (north_there, east_there) = (map(radians, PLACES[each]) for each in (one, other))
+    """Return the round-trip time of light in fibre along the great circle."""
+    (north, east), (north_there, east_there) = (
+        map(radians, PLACES[region]) for region in (one, other)
+    )
     cosine = sin(north) * sin(north_there)
     cosine += cos(north) * cos(north_there) * cos(east - east_there)
     return 2 * 6371 * acos(cosine) / 200_000 * 1_000 * MS
 
 
-def test_every_pair_of_regions_has_a_figure_that_light_allows() -> None:
+def test_every_pair_of_regions_has_a_physically_possible_round_trip() -> None:
     known = round_trips({})
     assert list(unknown_pairs(regions(), known)) == []
     assert regions() == sorted(PLACES)
@@ -117,14 +117,14 @@ def test_every_pair_of_regions_has_a_figure_that_light_allows() -> None:
         assert known[one, other] == known[other, one] > least_round_trip_ns(one, other)
 
 
-def test_a_region_is_known_by_its_town_and_by_the_names_of_clouds() -> None:
+def test_a_region_is_found_by_its_city_and_by_cloud_provider_names() -> None:
     called = ("Frankfurt", "eu-central-1", "europe-west3", "Germany West Central", "eu_central")
-    assert {region_called(each) for each in called} == {"eu-central"}
+    assert {region_called(name) for name in called} == {"eu-central"}
     assert region_called("sao paulo") == region_called("São Paulo") == "sa-east"
     assert region_called("Atlantis") is None
 
 
-def test_a_scenario_may_bring_its_own_round_trips() -> None:
+def test_a_scenario_may_define_its_own_round_trips() -> None:
     own = {"paris": {"tokyo": 220 * MS}, "us-east": {"us-west": 60 * MS}}
     known = round_trips(own)
     assert known["tokyo", "paris"] == 220 * MS
@@ -135,7 +135,7 @@ def test_a_scenario_may_bring_its_own_round_trips() -> None:
     ]
 
 
-def test_erasing_a_range_takes_the_first_key_and_leaves_the_last() -> None:
+def test_erasing_a_range_includes_its_start_and_excludes_its_end() -> None:
     disk = Disk(DiskSettings(), Random(1))
     keys = [b"a", b"b", b"c", b"d"]
     disk.begin_sync([Persist([Put("log", key, key) for key in keys])])
@@ -150,7 +150,7 @@ def test_erasing_a_range_takes_the_first_key_and_leaves_the_last() -> None:
         assert [key for key, _ in disk.scan("log")] == left
 
 
-def test_a_slow_disk_takes_longer_by_as_much_as_told() -> None:
+def test_a_slow_disk_adds_its_delay_to_a_sync() -> None:
     disk = Disk(DiskSettings(commit=Constant(1 * MS)), Random(1))
     disk.slow_ns = 20 * MS
     assert disk.begin_sync([Persist([])]) == 21 * MS

@@ -1,4 +1,4 @@
-"""Counters, sets and lists on both sides: what is added is kept where somebody promises it."""
+"""Counters, sets and lists on both sides: no update is lost where that is guaranteed."""
 
 from dataclasses import replace
 from itertools import islice, pairwise
@@ -25,12 +25,12 @@ EVERY_10_MS = ClosedArrival(10 * MILLISECOND_NS)
 
 
 def run(family: Family, update: Update, kind: OperationKind, **settings: object) -> History:
-    """Return what four clients left that update the same key as fast as they can."""
-    work = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
+    """Return the history of four clients that update the same key in a closed loop."""
+    workload = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
     plan = make_plan(
         seconds=0.4,
         clients=4,
-        workload=work,
+        workload=workload,
         settle_seconds=0.3,
         leaderless_settings=dict(settings),
     )
@@ -41,20 +41,20 @@ def run(family: Family, update: Update, kind: OperationKind, **settings: object)
 
 
 def writes(history: History, outcome: Outcome = Outcome.OK) -> list[Operation]:
-    found = [each for each in history.operations if each.kind.is_write]
-    return [each for each in found if each.outcome is outcome]
+    found = [operation for operation in history.operations if operation.kind.is_write]
+    return [operation for operation in found if operation.outcome is outcome]
 
 
 def added(history: History) -> set[str]:
-    return {(each.write_id or "").replace(":", "-") for each in writes(history)}
+    return {(operation.write_id or "").replace(":", "-") for operation in writes(history)}
 
 
-def finals(history: History) -> list[Operation]:
-    return [each for each in history.operations if each.phase is Phase.FINAL]
+def final_reads(history: History) -> list[Operation]:
+    return [operation for operation in history.operations if operation.phase is Phase.FINAL]
 
 
-def there(history: History) -> set[str]:
-    values = [seen.value or "" for read in finals(history) for seen in read.seen]
+def final_elements(history: History) -> set[str]:
+    values = [seen.value or "" for read in final_reads(history) for seen in read.seen]
     return {element for value in values for element in elements(value)}
 
 
@@ -63,31 +63,35 @@ def test_compare_and_set_on_the_leader_side_loses_nothing(update: Update) -> Non
     history = run(Family.LEADER, update, OperationKind.COMPARE_AND_SET)
     assert history.workload == {Update.ADD: "set", Update.APPEND: "append"}[update]
     assert len(added(history)) > 20
-    assert added(history) == there(history)
-    conflicts = [each for each in writes(history, Outcome.FAIL) if each.error == "Conflict"]
-    assert conflicts, "who had read an older value was refused"
+    assert added(history) == final_elements(history)
+    conflicts = [
+        operation for operation in writes(history, Outcome.FAIL) if operation.error == "Conflict"
+    ]
+    assert conflicts, "a client that read an older value gets a conflict"
 
 
-def test_plain_puts_on_the_leader_side_lose_what_was_added_at_the_same_time() -> None:
+def test_plain_puts_on_the_leader_side_lose_concurrent_additions() -> None:
     history = run(Family.LEADER, Update.ADD, OperationKind.PUT)
-    assert added(history) > there(history)
+    assert added(history) > final_elements(history)
 
 
-def test_siblings_keep_what_was_added_at_the_same_time_and_the_last_writer_does_not() -> None:
+def test_siblings_keep_concurrent_additions_and_last_write_wins_does_not() -> None:
     kept = run(Family.LEADERLESS, Update.ADD, OperationKind.PUT)
-    assert added(kept) == there(kept)
+    assert added(kept) == final_elements(kept)
     lost = run(Family.LEADERLESS, Update.ADD, OperationKind.PUT, versions=Versions.LWW)
-    assert added(lost) > there(lost)
+    assert added(lost) > final_elements(lost)
 
 
-def test_a_counter_loses_what_siblings_counted_at_the_same_time() -> None:
+def test_a_counter_stored_as_siblings_loses_concurrent_increments() -> None:
     counts = {}
     for family, kind in (
         (Family.LEADER, OperationKind.COMPARE_AND_SET),
         (Family.LEADERLESS, OperationKind.PUT),
     ):
         history = run(family, Update.COUNT, kind)
-        shown = [max(number(seen.value or "") for seen in read.seen) for read in finals(history)]
+        shown = [
+            max(number(seen.value or "") for seen in read.seen) for read in final_reads(history)
+        ]
         counts[family] = (sum(shown), len(writes(history)))
     final, acknowledged = counts[Family.LEADER]
     assert final == acknowledged > 20
@@ -96,23 +100,23 @@ def test_a_counter_loses_what_siblings_counted_at_the_same_time() -> None:
 
 
 @pytest.mark.parametrize("update", [Update.COUNT, Update.ADD])
-def test_what_the_replicas_merge_is_all_there_and_nobody_reads_before(update: Update) -> None:
-    work = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
-    plan = make_plan(seconds=0.4, clients=4, workload=work, settle_seconds=0.3)
+def test_merged_updates_are_all_kept_and_need_no_read(update: Update) -> None:
+    workload = DrawnWorkload(MOSTLY_UPDATES, Keys(1), EVERY_10_MS, 4, 16, update=update)
+    plan = make_plan(seconds=0.4, clients=4, workload=workload, settle_seconds=0.3)
     plan = replace(plan, updates_applied=(Family.LEADERLESS,))
     history = simulate(plan, Family.LEADERLESS).history
     acknowledged = added(history)
     assert len(acknowledged) > 20
     if update is Update.ADD:
-        assert there(history) == acknowledged
+        assert final_elements(history) == acknowledged
     else:
-        (seen,) = finals(history)[0].seen
+        (seen,) = final_reads(history)[0].seen
         assert seen.value == str(len(acknowledged))
     planned = list(islice(plan.operations("c1", Family.LEADERLESS), 100))
     alone = list(islice(plan.operations("c1"), 200))
     before = {b.sequence for b, a in pairwise(alone) if a.update is not None}
     assert before, "elsewhere each update follows a read"
-    assert not before & {each.sequence for each in planned}
+    assert not before & {operation.sequence for operation in planned}
 
 
 MERGED: dict[str, Any] = {
@@ -128,7 +132,7 @@ MERGED: dict[str, Any] = {
 
 
 @pytest.mark.parametrize("kind", ["counter", "set"])
-def test_merged_updates_keep_their_promises_under_every_fault(kind: str) -> None:
+def test_merged_updates_meet_their_guarantees_under_every_fault(kind: str) -> None:
     raw = {**MERGED, "workload": {**MERGED["workload"], "kind": kind}}
     for seed in range(1, 14):
         result = run_seed(raw, "merged", seed, Family.LEADERLESS)
@@ -136,13 +140,17 @@ def test_merged_updates_keep_their_promises_under_every_fault(kind: str) -> None
         assert result.acknowledged > 0
 
 
-def test_compare_and_set_in_a_mix_is_judged_as_what_it_is() -> None:
+def test_a_mix_with_compare_and_set_is_linearizable() -> None:
     mix = tuple(
         (kind, share) for kind, share in zip(OperationKind, (0.4, 0.2, 0.1, 0.3), strict=True)
     )
-    work = DrawnWorkload(mix, Keys(2), ClosedArrival(10 * MILLISECOND_NS), 4, 8, True)
-    plan = make_plan(seconds=0.4, clients=4, workload=work, settle_seconds=0.3)
+    workload = DrawnWorkload(mix, Keys(2), ClosedArrival(10 * MILLISECOND_NS), 4, 8, True)
+    plan = make_plan(seconds=0.4, clients=4, workload=workload, settle_seconds=0.3)
     history = simulate(plan, Family.LEADER).history
-    tried = [each for each in history.operations if each.kind is OperationKind.COMPARE_AND_SET]
-    assert {each.outcome for each in tried} == {Outcome.OK, Outcome.FAIL}
+    tried = [
+        operation
+        for operation in history.operations
+        if operation.kind is OperationKind.COMPARE_AND_SET
+    ]
+    assert {operation.outcome for operation in tried} == {Outcome.OK, Outcome.FAIL}
     assert analyse(history).findings["linearizability"].verdict is Verdict.VALID

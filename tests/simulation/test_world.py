@@ -1,4 +1,4 @@
-"""The duties of whoever runs a core (replication/protocol.py), as the simulated node keeps them."""
+"""The simulated node fulfils the duties of a core's host (replication/protocol.py)."""
 
 from dataclasses import replace
 from typing import cast
@@ -36,8 +36,8 @@ EXACT = SimulationSettings(
         turn_ns=10 * US, message_ns=1 * US, request_ns=5 * US, reconnect_ns=0
     ),
 )
-# From a client's put to the turn of the peer that is told: there, turn, disk, across, turn.
-PUT_HEARD_NS = (200 + 15 + 1000 + 100 + 10) * US
+# From a client's put to the peer's turn: request, turn, disk sync, peer link, turn.
+PUT_TO_PEER_NS = (200 + 15 + 1000 + 100 + 10) * US
 
 
 def make_world(settings: SimulationSettings = EXACT, nodes: int = 2, seed: int = 1) -> World:
@@ -59,13 +59,13 @@ def put(key: str, sequence: int = 1) -> RequestBody:
 
 
 class Client:
-    """Sends puts to one node and notes what comes back, and when."""
+    """Sends puts to one node and records the responses with their times."""
 
     def __init__(self, world: World, node: str = "n1") -> None:
         self.world, self.node = world, node
         self.answers: list[tuple[int, Result]] = []
 
-    def ask(self, body: RequestBody) -> None:
+    def send(self, body: RequestBody) -> None:
         self.world.call("c1", self.node, body, 1_000 * MS, self._answered)
 
     def _answered(self, result: Result) -> None:
@@ -76,25 +76,25 @@ def run(world: World, for_ns: int) -> None:
     world.timeline.run(world.now_ns + for_ns)
 
 
-def test_nothing_behind_a_persist_leaves_before_the_sync_has_ended() -> None:
+def test_effects_after_a_persist_wait_for_its_sync() -> None:
     world = make_world()
     client = Client(world)
     begun_ns = world.now_ns
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 5 * MS)
-    # 200 us there, 15 us for the turn, 1 ms for the disk, 200 us back.
+    # 200 us to the node, 15 us for the turn, 1 ms for the disk, 200 us back.
     [(answered_ns, result)] = client.answers
     assert isinstance(result, storage_pb2.PutResponse)
     assert answered_ns - begun_ns == (200 + 15 + 1000 + 200) * US
-    [(heard, heard_ns)] = [call for call in core(world, "n2").calls if call[0] == "receive"]
-    assert (heard, heard_ns - begun_ns) == ("receive", PUT_HEARD_NS)
+    [(method, received_ns)] = [call for call in core(world, "n2").calls if call[0] == "receive"]
+    assert (method, received_ns - begun_ns) == ("receive", PUT_TO_PEER_NS)
 
 
 def test_writes_that_come_while_the_disk_is_busy_share_the_next_sync() -> None:
     world = make_world()
     client = Client(world)
     for number in range(1, 6):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
         run(world, 50 * US)
     run(world, 10 * MS)
     assert len(client.answers) == 5
@@ -103,10 +103,10 @@ def test_writes_that_come_while_the_disk_is_busy_share_the_next_sync() -> None:
     assert set(others) == {first + 1 * MS}
 
 
-def test_what_waits_for_the_disk_dies_with_the_node() -> None:
+def test_effects_that_wait_for_a_sync_are_lost_in_a_crash() -> None:
     world = make_world()
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 700 * US)  # the sync has begun and not ended
     world.nodes["n1"].kill()
     run(world, 5 * MS)
@@ -119,9 +119,9 @@ def test_what_waits_for_the_disk_dies_with_the_node() -> None:
 def test_a_kill_during_a_sync_leaves_all_or_nothing_of_a_commit(seed: int) -> None:
     world = make_world(seed=seed)
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 5 * MS)
-    client.ask(put("b", 2))
+    client.send(put("b", 2))
     run(world, 700 * US)
     lost = world.nodes["n1"].kill()
     world.nodes["n1"].start()
@@ -130,37 +130,37 @@ def test_a_kill_during_a_sync_leaves_all_or_nothing_of_a_commit(seed: int) -> No
     assert (b"b" in found) == (lost == 0)
 
 
-def test_both_ends_of_a_torn_commit_are_seen() -> None:
+def test_a_commit_in_flight_may_survive_a_crash_or_be_lost() -> None:
     lost = set()
     for seed in range(12):
         world = make_world(seed=seed)
-        Client(world).ask(put("a"))
+        Client(world).send(put("a"))
         run(world, 700 * US)
         lost.add(world.nodes["n1"].kill())
     assert lost == {0, 1}
 
 
-def test_without_sync_a_kill_loses_nothing_and_a_power_cut_may() -> None:
+def test_without_sync_a_kill_loses_nothing_and_a_power_loss_may() -> None:
     settings = replace(EXACT, disk=DiskSettings(commit=Constant(1 * MS), sync=False))
     kept = set()
     for seed in range(12):
-        for power_cut in (False, True):
+        for power_loss in (False, True):
             world = make_world(settings, seed=seed)
             client = Client(world)
-            client.ask(put("a"))
+            client.send(put("a"))
             run(world, 1 * MS)
             assert len(client.answers) == 1  # it did not wait for the disk
-            world.nodes["n1"].kill(lose_unsynced=power_cut)
+            world.nodes["n1"].kill(lose_unsynced=power_loss)
             world.nodes["n1"].start()
-            kept.add((power_cut, b"a" in core(world, "n1").found))
+            kept.add((power_loss, b"a" in core(world, "n1").found))
     assert kept == {(False, True), (True, True), (True, False)}
 
 
-def test_a_full_disk_ends_the_process_and_answers_nobody() -> None:
+def test_a_full_disk_ends_the_process_without_an_acknowledgement() -> None:
     world = make_world()
     world.nodes["n1"].disk.full = True
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 5 * MS)
     assert not world.nodes["n1"].alive
     [(_, result)] = client.answers
@@ -172,7 +172,7 @@ def test_a_full_disk_ends_the_process_and_answers_nobody() -> None:
 
 def test_a_wiped_disk_is_empty() -> None:
     world = make_world()
-    Client(world).ask(put("a"))
+    Client(world).send(put("a"))
     run(world, 5 * MS)
     world.nodes["n1"].kill()
     assert world.nodes["n1"].wipe() == 1
@@ -185,24 +185,24 @@ def test_a_turn_takes_everything_that_has_arrived_and_flushes_once() -> None:
     world = make_world(settings)
     client = Client(world)
     before = len(core(world, "n1").calls)
-    client.ask(put("k1", 1))
+    client.send(put("k1", 1))
     run(world, 90 * US)
-    client.ask(put("k2", 2))  # arrives while the node is on its way to the turn
+    client.send(put("k2", 2))  # arrives while the node is on its way to the turn
     run(world, 20 * US)
     for number in range(3, 6):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
         run(world, 1 * US)
     run(world, 5 * MS)
-    calls = [what for what, _ in core(world, "n1").calls[before:]]
+    calls = [method for method, _ in core(world, "n1").calls[before:]]
     assert calls == ["submit"] * 2 + ["flush"] + ["submit"] * 3 + ["flush"]
 
 
-def test_a_busy_node_saturates_and_refuses_what_it_has_no_room_for() -> None:
+def test_a_saturated_node_rejects_requests_beyond_its_limit() -> None:
     slow = replace(EXACT.processor, request_ns=1 * MS, requests_max=3)
     world = make_world(replace(EXACT, processor=slow))
     client = Client(world)
     for number in range(1, 11):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
     run(world, 50 * MS)
     refused = [result for _, result in client.answers if isinstance(result, Overloaded)]
     assert len(client.answers) == 10
@@ -210,40 +210,40 @@ def test_a_busy_node_saturates_and_refuses_what_it_has_no_room_for() -> None:
     assert len(refused) == 7
 
 
-def test_a_paused_node_does_nothing_and_then_everything_at_once() -> None:
+def test_a_paused_node_processes_its_backlog_when_resumed() -> None:
     world = make_world()
     client = Client(world)
     world.nodes["n1"].pause()
     for number in range(1, 4):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
         run(world, 20 * MS)
     assert client.answers == []
     world.resume("n1")
     run(world, 5 * MS)
     assert len(client.answers) == 3
-    assert [what for what, _ in core(world, "n1").calls[-4:]] == ["submit"] * 3 + ["flush"]
+    assert [method for method, _ in core(world, "n1").calls[-4:]] == ["submit"] * 3 + ["flush"]
 
 
-def test_an_operation_that_has_waited_for_long_is_refused_before_anything_is_done() -> None:
+def test_an_operation_that_queued_too_long_is_rejected_unprocessed() -> None:
     world = make_world()
     client = Client(world)
     world.nodes["n1"].pause()
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 100 * MS)
-    client.ask(put("b"))
+    client.send(put("b"))
     run(world, 1 * MS)
     world.resume("n1")
     run(world, 5 * MS)
     (_, refused), (_, stored) = client.answers
     assert isinstance(refused, Overloaded)
     assert isinstance(stored, storage_pb2.PutResponse)
-    assert [what for what, _ in core(world, "n1").calls[-2:]] == ["submit", "flush"]
+    assert [method for method, _ in core(world, "n1").calls[-2:]] == ["submit", "flush"]
 
 
-def test_a_sync_that_ends_during_a_pause_counts_when_the_process_goes_on() -> None:
+def test_a_sync_that_ends_during_a_pause_takes_effect_on_resume() -> None:
     world = make_world()
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 700 * US)
     world.nodes["n1"].pause()
     run(world, 100 * MS)
@@ -257,7 +257,7 @@ def test_a_dead_node_refuses_connections_at_once() -> None:
     world = make_world()
     world.nodes["n1"].kill()
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 1 * MS)
     [(_, result)] = client.answers
     assert isinstance(result, OperationError)
@@ -268,39 +268,39 @@ def test_a_dead_node_refuses_connections_at_once() -> None:
 def test_a_malformed_request_is_refused_before_any_core_sees_it(body: RequestBody) -> None:
     world = make_world()
     client = Client(world)
-    client.ask(body)
+    client.send(body)
     run(world, 5 * MS)
     [(_, result)] = client.answers
     assert isinstance(result, InvalidRequest)
-    assert not [what for what, _ in core(world, "n1").calls if what == "submit"]
+    assert not [method for method, _ in core(world, "n1").calls if method == "submit"]
 
 
-def test_a_cut_link_loses_messages_in_the_direction_that_is_cut() -> None:
+def test_a_one_way_partition_drops_messages_in_one_direction() -> None:
     world = make_world()
     client = Client(world)
     rule = LinkRule("n1", "n2", loss=1.0)
     world.network.set_rules([rule])
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 10 * MS)
     assert core(world, "n2").heard == []
     assert world.network.struck("dropped", [("n1", "n2")]) == {("n1", "n2"): 1}
-    Client(world, "n2").ask(put("b"))  # n2 tells n1: the other direction
+    Client(world, "n2").send(put("b"))  # n2 notifies n1: the other direction
     run(world, 10 * MS)
     assert len(core(world, "n1").heard) == 1
     world.network.set_rules([])
-    client.ask(put("c"))
+    client.send(put("c"))
     run(world, 10 * MS)
     assert len(core(world, "n2").heard) == 1
 
 
-def test_a_client_that_is_cut_off_hears_nothing() -> None:
+def test_an_isolated_client_gets_no_response() -> None:
     world = make_world()
     client = Client(world)
     world.network.set_rules([LinkRule("n1", "c1", loss=1.0)])
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 100 * MS)
     assert client.answers == []
-    assert len(core(world, "n2").heard) == 1  # the node did it all the same
+    assert len(core(world, "n2").heard) == 1  # the node executed the write anyway
 
 
 def test_delayed_messages_are_late_by_the_delay_and_counted() -> None:
@@ -308,58 +308,58 @@ def test_delayed_messages_are_late_by_the_delay_and_counted() -> None:
     rule = LinkRule("n1", "n2", delay_ns=50 * MS)
     world.network.set_rules([rule])
     begun_ns = world.now_ns
-    Client(world).ask(put("a"))
+    Client(world).send(put("a"))
     run(world, 200 * MS)
-    [heard_ns] = [when for what, when in core(world, "n2").calls if what == "receive"]
-    assert heard_ns - begun_ns == 50 * MS + PUT_HEARD_NS
+    [received_ns] = [when for method, when in core(world, "n2").calls if method == "receive"]
+    assert received_ns - begun_ns == 50 * MS + PUT_TO_PEER_NS
     assert world.network.struck("delayed", [("n1", "n2")]) == {("n1", "n2"): 1}
 
 
-def test_a_slow_link_is_not_a_narrow_one() -> None:
+def test_latency_does_not_limit_bandwidth() -> None:
     world = make_world()
     world.network.set_rules([LinkRule("n1", "n2", delay_ns=500 * MS)])
     client = Client(world)
     for number in range(1, 11):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
         run(world, 10 * MS)
     run(world, 510 * MS)
     assert len(core(world, "n2").heard) == 10
 
 
-def test_a_stream_keeps_its_order_unless_told_otherwise() -> None:
-    def heard(settings: NetworkSettings) -> list[str]:
+def test_a_link_keeps_message_order_unless_reordering_is_set() -> None:
+    def received_keys(settings: NetworkSettings) -> list[str]:
         world = make_world(replace(EXACT, network=settings))
         for number in range(1, 41):
-            Client(world).ask(put(f"k{number:02}", number))
+            Client(world).send(put(f"k{number:02}", number))
             run(world, 2 * MS)
         run(world, 100 * MS)
         return [message.reason for _, message in core(world, "n2").heard]  # type: ignore[attr-defined]
 
-    steady = heard(EXACT.network)
+    steady = received_keys(EXACT.network)
     assert steady == sorted(steady)
     assert len(steady) == 40
-    shuffled = heard(replace(EXACT.network, reorder=0.5, reorder_hold_ns=20 * MS))
+    shuffled = received_keys(replace(EXACT.network, reorder=0.5, reorder_hold_ns=20 * MS))
     assert shuffled != sorted(shuffled)
     assert sorted(shuffled) == steady
 
 
-def test_messages_are_lost_and_doubled_as_often_as_told() -> None:
+def test_messages_are_lost_and_duplicated_at_the_configured_rates() -> None:
     settings = replace(EXACT, network=replace(EXACT.network, loss=0.2, duplicate=0.3))
     world = make_world(settings)
     for number in range(1, 501):
-        Client(world).ask(put(f"k{number}", number))
+        Client(world).send(put(f"k{number}", number))
         run(world, 2 * MS)
     run(world, 100 * MS)
-    heard = [message.reason for _, message in core(world, "n2").heard]  # type: ignore[attr-defined]
-    assert 350 < len(set(heard)) < 450
-    assert 0.2 < len(heard) / len(set(heard)) - 1 < 0.4
-    assert world.network.totals().dropped == 500 - len(set(heard))
+    received = [message.reason for _, message in core(world, "n2").heard]  # type: ignore[attr-defined]
+    assert 350 < len(set(received)) < 450
+    assert 0.2 < len(received) / len(set(received)) - 1 < 0.4
+    assert world.network.totals().dropped == 500 - len(set(received))
 
 
-def test_a_restarted_node_hears_again_what_its_earlier_life_was_told() -> None:
+def test_earlier_messages_are_replayed_to_a_restarted_node() -> None:
     world = make_world(replace(EXACT, network=replace(EXACT.network, replay=1.0)))
     for number in range(1, 11):
-        Client(world).ask(put(f"k{number}", number))
+        Client(world).send(put(f"k{number}", number))
         run(world, 2 * MS)
     before = [message for _, message in core(world, "n2").heard]
     assert len(before) == 10
@@ -371,14 +371,14 @@ def test_a_restarted_node_hears_again_what_its_earlier_life_was_told() -> None:
     assert sorted(map(str, again)) == sorted(map(str, before))
 
 
-def test_a_narrow_link_takes_its_time() -> None:
+def test_a_bandwidth_limit_delays_a_message_by_its_size() -> None:
     settings = replace(EXACT.network, bandwidth_bytes_per_second=1_000)
     world = make_world(replace(EXACT, network=settings))
-    Client(world).ask(put("k" * 98))  # 100 bytes as a message, 0.1 s on the link
+    Client(world).send(put("k" * 98))  # 100 bytes as a message, 0.1 s on the link
     begun_ns = world.now_ns
     run(world, 1_000 * MS)
-    [heard_ns] = [when for what, when in core(world, "n2").calls if what == "receive"]
-    assert heard_ns - begun_ns == 100 * MS + PUT_HEARD_NS
+    [received_ns] = [when for method, when in core(world, "n2").calls if method == "receive"]
+    assert received_ns - begun_ns == 100 * MS + PUT_TO_PEER_NS
 
 
 def test_one_frame_is_outstanding_and_the_next_carries_what_queued_up() -> None:
@@ -386,17 +386,17 @@ def test_one_frame_is_outstanding_and_the_next_carries_what_queued_up() -> None:
     world = make_world(replace(EXACT, network=far))
     client = Client(world)
     for number in range(1, 9):
-        client.ask(put(f"k{number}", number))
+        client.send(put(f"k{number}", number))
         run(world, 5 * MS)
     run(world, 500 * MS)
     assert len(core(world, "n2").heard) == 8
     assert world.network.totals().frames == 2
 
 
-def test_a_core_is_woken_when_its_own_clock_says_so() -> None:
+def test_a_core_is_woken_by_its_local_clock() -> None:
     world = make_world()
     node = world.nodes["n1"]
-    node.set_clock(ClockFault(drift_ppm=100_000))  # a tenth fast
+    node.set_clock(ClockFault(drift_ppm=100_000))  # 10 % fast
     now_local_ns = node.clock.local_ns(world.now_ns)
     core(world, "n1").alarm_ns = now_local_ns + 110 * MS
     node.set_clock(ClockFault(drift_ppm=100_000))
@@ -417,7 +417,7 @@ def test_a_jump_moves_the_wall_clock_and_nothing_else() -> None:
     assert after.wall_ns == before.wall_ns - 3_600_000 * MS
 
 
-def test_clocks_are_wrong_within_their_bounds() -> None:
+def test_clock_offset_and_drift_stay_within_their_bounds() -> None:
     settings = replace(EXACT, clock=ClockSettings(offset_ns_max=500 * MS, drift_ppm_max=200))
     world = make_world(settings, nodes=5)
     offsets = [node.clock.wall_offset_ns - WALL_START_NS for node in world.nodes.values()]
@@ -430,11 +430,11 @@ def test_clocks_are_wrong_within_their_bounds() -> None:
 def test_a_clean_stop_answers_what_is_in_flight_and_keeps_everything() -> None:
     world = make_world()
     client = Client(world)
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 700 * US)
     stopped: list[bool] = []
     world.stop("n1", stopped.append)
-    client.ask(put("b", 2))
+    client.send(put("b", 2))
     run(world, 500 * MS)
     answers = sorted(type(result).__name__ for _, result in client.answers)
     assert answers == ["Overloaded", "PutResponse"]
@@ -448,18 +448,18 @@ def test_regions_are_as_far_apart_as_the_table_says() -> None:
     world = make_world()
     known = round_trips({})
     world.network.set_rules(distances(("eu-west", "us-east"), world.spec.nodes, {}, known))
-    Client(world).ask(put("a"))
+    Client(world).send(put("a"))
     begun_ns = world.now_ns
     run(world, 1_000 * MS)
-    [heard_ns] = [when for what, when in core(world, "n2").calls if what == "receive"]
-    assert heard_ns - begun_ns == 37_000 * US + PUT_HEARD_NS
+    [received_ns] = [when for method, when in core(world, "n2").calls if method == "receive"]
+    assert received_ns - begun_ns == 37_000 * US + PUT_TO_PEER_NS
 
 
-def test_a_stalled_disk_lets_go_when_it_goes_on() -> None:
+def test_a_stalled_sync_completes_when_the_disk_is_healed() -> None:
     world = make_world()
     client = Client(world)
     world.nodes["n1"].disk.stalled = True
-    client.ask(put("a"))
+    client.send(put("a"))
     run(world, 100 * MS)
     assert client.answers == []
     world.nodes["n1"].set_disk(DiskState())

@@ -12,7 +12,7 @@ from replication.protocol import Family
 from replication.simulation.execute import simulate
 from tests.support.plans import MILLISECOND_NS, make_plan
 
-# Every source of chance is in use.
+# Every source of randomness is in use.
 ROUGH = SimulationSettings(
     network=NetworkSettings(
         within=Lognormal(200_000, 0.5), loss=0.01, duplicate=0.01, reorder=0.02

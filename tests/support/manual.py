@@ -1,10 +1,10 @@
 """Writes the generated parts of ``docs/``: ``uv run python tests/support/manual.py``.
 
-A part stands between ``<!-- generated: NAME -->`` and ``<!-- end -->``, and NAME is a row of
-``PARTS``. ``tests/test_docs.py`` fails when a part differs from what the code says. It also writes
+A part lies between ``<!-- generated: NAME -->`` and ``<!-- end -->``, and NAME is a key of
+``PARTS``. ``tests/test_docs.py`` fails when a part is out of date. It also writes
 ``scenarios/README.md``, which ``replication settings --format md`` prints.
 
-With ``--measure`` it also simulates again what stands in parts that begin with ``<!-- measured:``.
+With ``--measure`` it also reruns the simulations of the parts that begin with ``<!-- measured:``.
 No test compares these: any change of a protocol may change them a little.
 """
 
@@ -53,36 +53,36 @@ PART = re.compile(r"(<!-- (generated|measured): ([\w-]+) -->\n).*?(<!-- end -->)
 SHARED_BY = 3  # an option with the same text in so many commands is explained once
 ROWS = {
     "availability": "group of operations: reads, writes, those of each side of a partition",
-    "conflicts_appeared": "write that took effect although its client was not told so",
-    "conflicts_conflicts": "set of siblings, and how it ended",
-    "conflicts_pairs": "pair of writes that had not seen each other",
-    "conflicts_vanished": "acknowledged write that was replaced unseen, and why",
+    "conflicts_appeared": "write that took effect but was not acknowledged",
+    "conflicts_conflicts": "set of siblings, and how it was resolved",
+    "conflicts_pairs": "pair of concurrent writes",
+    "conflicts_vanished": "acknowledged write that was overwritten without being read, and why",
     "conflicts_worst_keys": "key with the most conflicts, ten at most",
     "expectations": "`[[expect]]` of the scenario, and whether it was met",
-    "failovers": "fault that struck a leader, or could have",
+    "failovers": "fault that affected a leader, or could have",
     "failovers_by_side": "side of a partition during a failover",
     "failovers_steps": "step of a failover: detected, elected, first acknowledged write ...",
     "faults": "fault, with its evidence",
     "findings": "check, with verdict and coverage",
-    "findings_witnesses": "violation that is told with its operations, five for each check at most",
-    "gossip_spreads": "piece of news that went round by gossip",
-    "handoffs": "return of a node that others had kept hints for",
-    "ladder_rungs": "level of consistency, and whether it held",
-    "leases": "time in which a leader held a lease",
-    "measures": "measure",
+    "findings_witnesses": "violation with its operations, at most five per check",
+    "gossip_spreads": "update that was spread by gossip",
+    "handoffs": "recovered node for which other nodes had stored hints",
+    "ladder_rungs": "consistency level, and whether it held",
+    "leases": "period in which a leader held a lease",
+    "measures": "metric",
     "member_changes": "node that joined, left or was replaced",
-    "pbs_bins": "span of time since the last write, with the share of fresh reads",
+    "pbs_bins": "interval of time since the last write, with the fraction of fresh reads",
     "regions": "region, with the latency that its clients saw",
     "runs": "run",
     "sides": "side of a run",
     "snapshots": "snapshot that brought a follower up to date",
-    "split_brains": "time in which two leaders acknowledged writes",
+    "split_brains": "period in which two leaders acknowledged writes",
     "staleness_worst": "stale read, the ten oldest",
-    "standbys": "what a primary reported about its standbys",
+    "standbys": "report of a primary on its standbys",
     "windows": "period (before, during, after) of a fault, and group of clients",
-    "comparison": "side, with the main measures as columns",
-    "conflict_report": "side, with the measures of what became of the data",
-    "failover_report": "side, with the measures of failovers",
+    "comparison": "side, with the main metrics as columns",
+    "conflict_report": "side, with the metrics of conflicts and data loss",
+    "failover_report": "side, with the failover metrics",
 }
 QUESTIONS = (
     *("split-brain", "async-loses-writes", "leader-partition", "split-writers"),
@@ -94,16 +94,16 @@ SMALL_RUN = ("run.duration=3s", "fault[1].at=1s", "fault[1].for=1s")
 
 def table(heading: Sequence[str], rows: Iterable[Sequence[str]]) -> Iterator[str]:
     for row in (heading, ["---"] * len(heading), *rows):
-        yield f"| {' | '.join(each.replace('|', chr(92) + '|') for each in row)} |"
+        yield f"| {' | '.join(cell.replace('|', chr(92) + '|') for cell in row)} |"
 
 
 # Commands.
 
 
 def commands() -> Iterator[tuple[str, click.Context]]:
-    """Yield every command that ``--help`` lists, groups before what is in them."""
+    """Yield every command that ``--help`` lists, each group before its subcommands."""
 
-    def below(context: click.Context) -> Iterator[tuple[str, click.Context]]:
+    def walk(context: click.Context) -> Iterator[tuple[str, click.Context]]:
         group = context.command
         assert isinstance(group, click.Group)
         for name in group.list_commands(context):
@@ -112,22 +112,22 @@ def commands() -> Iterator[tuple[str, click.Context]]:
                 inner = click.Context(command, parent=context, info_name=name)
                 yield inner.command_path, inner
                 if isinstance(command, click.Group):
-                    yield from below(inner)
+                    yield from walk(inner)
 
-    return below(click.Context(main, info_name="replication"))
+    return walk(click.Context(main, info_name="replication"))
 
 
 def option_rows(context: click.Context) -> dict[str, tuple[str, str]]:
-    """Return what the options of a command are called, with their meaning, by their names."""
+    """Return the usage and help text of each option of a command, by its long name."""
     found = {}
-    for each in context.command.params:
-        record = each.get_help_record(context)
-        if record and isinstance(each, click.Option):
+    for parameter in context.command.params:
+        record = parameter.get_help_record(context)
+        if record and isinstance(parameter, click.Option):
             names = re.sub(r" (INTEGER|FLOAT)( RANGE)?$", " N", record[0])
-            words = re.sub(r"(; |\[)[\d.]*<=x[<=\d.]*\]|(; |\[)x>=\d+\]", "]", record[1])
-            found[max(each.opts, key=len)] = (
+            text = re.sub(r"(; |\[)[\d.]*<=x[<=\d.]*\]|(; |\[)x>=\d+\]", "]", record[1])
+            found[max(parameter.opts, key=len)] = (
                 f"`{names}`",
-                " ".join(words.split()).removesuffix(" ]"),
+                " ".join(text.split()).removesuffix(" ]"),
             )
     return found
 
@@ -150,8 +150,8 @@ def command_pages() -> Iterator[str]:
 def command_page(context: click.Context, shared: Sequence[tuple[str, str]]) -> Iterator[str]:
     command = context.command
     depth = "####" if context.parent and context.parent.parent else "###"
-    asked = [each for each in command.collect_usage_pieces(context) if each != "[OPTIONS]"]
-    yield f"{depth} `{' '.join([context.command_path, *asked])}`"
+    pieces = [piece for piece in command.collect_usage_pieces(context) if piece != "[OPTIONS]"]
+    yield f"{depth} `{' '.join([context.command_path, *pieces])}`"
     for paragraph in inspect.cleandoc(command.help or "").split("\n\n"):
         yield ""
         if paragraph.startswith("\b"):
@@ -168,69 +168,71 @@ def command_page(context: click.Context, shared: Sequence[tuple[str, str]]) -> I
         yield f"\n{'Also' if own else 'Options:'} {', '.join(others)}."
 
 
-# Checks, measures, systems.
+# Checks, metrics, systems.
 
 
 def check_rows() -> Iterator[str]:
-    rows = ([f"`{each.name}`", each.title, each.finds, each.source] for each in CHECKS)
-    return table(("check", "in reports", "a violation shows", "after"), rows)
+    rows = ([f"`{check.name}`", check.title, check.finds, check.source] for check in CHECKS)
+    return table(("check", "in reports", "detects", "source"), rows)
 
 
 def fault_rows() -> Iterator[str]:
-    return table(("`kind`", "what happens"), ([f"`{each}`", each.form.about] for each in FaultKind))
+    return table(("`kind`", "what happens"), ([f"`{kind}`", kind.form.about] for kind in FaultKind))
 
 
-UNITS = {Unit.COUNT: "", Unit.NUMBER: "", Unit.RATE: "/s", Unit.SHARE: "share"}
+UNITS = {Unit.COUNT: "", Unit.NUMBER: "", Unit.RATE: "/s", Unit.SHARE: "fraction"}
 BETTER = {Better.LESS: "less", Better.MORE: "more", Better.NEITHER: ""}
 
 
-def measure_rows() -> Iterator[str]:
-    for subject, found in groupby(MEASURES, key=lambda each: each.subject):
+def metric_rows() -> Iterator[str]:
+    for subject, found in groupby(MEASURES, key=lambda metric: metric.subject):
         yield f"\n**{subject}**\n"
         rows = (
             [
-                f"`{each.name}`",
-                each.label + (" °" if each.inside else ""),
-                UNITS.get(each.unit, each.unit),
-                BETTER[each.better],
+                f"`{metric.name}`",
+                metric.label + (" °" if metric.inside else ""),
+                UNITS.get(metric.unit, metric.unit),
+                BETTER[metric.better],
             ]
-            for each in found
+            for metric in found
         )
-        yield from table(("measure", "what it is", "unit", "better"), rows)
+        yield from table(("metric", "description", "unit", "better"), rows)
 
 
 def backends(family: Family) -> list[Backend]:
     found = map(load_backend, installed_backends())
-    return sorted((each for each in found if each.family is family), key=lambda each: each.name)
+    return sorted(
+        (backend for backend in found if backend.family is family), key=lambda backend: backend.name
+    )
 
 
-def promise(backend: Backend) -> str:
+def describe_guarantees(backend: Backend) -> str:
     return backend.promises(backend.settings_type(), 5).sentence
 
 
 def system_rows() -> Iterator[str]:
     rows = (
-        [f"`--{family} {each.name}`", each.title, promise(each)]
+        [f"`--{family} {backend.name}`", backend.title, describe_guarantees(backend)]
         for family in Family
-        for each in backends(family)
-        if each.engine is None
+        for backend in backends(family)
+        if backend.engine is None
     )
-    return table(("option", "system", "what it promises with its default settings"), rows)
+    return table(("option", "system", "guarantees with the default settings"), rows)
 
 
 def database_rows() -> Iterator[str]:
     rows = (
         [
-            f"`--{family} {each.name}`",
-            each.title,
-            f"{each.engine.package.memory_mb} MB",
-            promise(each),
+            f"`--{family} {backend.name}`",
+            backend.title,
+            f"{backend.engine.package.memory_mb} MB",
+            describe_guarantees(backend),
         ]
         for family in Family
-        for each in backends(family)
-        if each.engine is not None
+        for backend in backends(family)
+        if backend.engine is not None
     )
-    heading = ("option", "database", "memory of a node", "what it promises as it is set here")
+    heading = ("option", "database", "memory per node", "guarantees as configured here")
     return table(heading, rows)
 
 
@@ -240,8 +242,12 @@ def schema_rows() -> Iterator[str]:
         assert backend.engine is not None
         return "; ".join(backend.engine(backend.settings_type(), hosts).schema())
 
-    real = (each for family in Family for each in backends(family) if each.engine is not None)
-    rows = ([f"`{each.name}`", f"`{statements(each)}`"] for each in real if statements(each))
+    real = (
+        backend for family in Family for backend in backends(family) if backend.engine is not None
+    )
+    rows = (
+        [f"`{backend.name}`", f"`{statements(backend)}`"] for backend in real if statements(backend)
+    )
     return table(("engine", "statements"), rows)
 
 
@@ -253,10 +259,10 @@ def model_rows() -> Iterator[str]:
         option = f"`--{backend.family} {LIKE}{name}`"
         return [option, model.system, backend.title, model.outage_words if leads else "no leader"]
 
-    return table(("option", "modelled on", "by our", "outage after a crash"), map(row, models()))
+    return table(("option", "modelled on", "built on", "outage after a crash"), map(row, models()))
 
 
-# What a run leaves behind.
+# The output of a run.
 
 
 def small_run(runs: Path) -> Path:
@@ -287,7 +293,7 @@ def results_rows() -> Iterator[str]:
             for (kind, name), columns in results_columns().items()
             if kind == wanted
         )
-        yield from table((wanted, "a row for each", "columns"), rows)
+        yield from table((wanted, "one row per", "columns"), rows)
 
 
 def column_rows() -> Iterator[str]:
@@ -297,29 +303,35 @@ def column_rows() -> Iterator[str]:
     rows = (
         [
             f"`{name}.{column}`",
-            re.sub("``?", "`", words).replace("<", "&lt;").replace("None:", "NULL:"),
+            re.sub("``?", "`", text).replace("<", "&lt;").replace("None:", "NULL:"),
         ]
-        for name, column, words in remarks(findings.RunFindings)
+        for name, column, text in field_comments(findings.RunFindings)
         if (name, column) in known
     )
     return table(("column", "remark"), sorted(rows))
 
 
-def remarks(kind: type, name: str = "runs", within: str = "") -> Iterator[tuple[str, str, str]]:
+def field_comments(
+    kind: type, name: str = "runs", within: str = ""
+) -> Iterator[tuple[str, str, str]]:
     """Yield table, column and remark of the fields of a record, and of all records within it."""
-    said: dict[str, str] = {}
-    for each in filter(is_dataclass, reversed(kind.__mro__)):
-        said |= re.findall(r"^    (\w+): [^#\n]*  # (.+)$", inspect.getsource(each), re.MULTILINE)
+    comments: dict[str, str] = {}
+    for base in filter(is_dataclass, reversed(kind.__mro__)):
+        comments |= re.findall(
+            r"^    (\w+): [^#\n]*  # (.+)$", inspect.getsource(base), re.MULTILINE
+        )
     for field, hint in get_type_hints(kind).items():
-        inner = next((each for each in (hint, *get_args(hint)) if is_dataclass(each)), None)
+        inner = next((part for part in (hint, *get_args(hint)) if is_dataclass(part)), None)
         column = within + field
         if inner is None:
-            if field in said:
-                yield name, column, said[field]
+            if field in comments:
+                yield name, column, comments[field]
         elif get_origin(hint) in (list, dict):
-            yield from remarks(inner, column if name in ("runs", "sides") else f"{name}_{column}")
+            yield from field_comments(
+                inner, column if name in ("runs", "sides") else f"{name}_{column}"
+            )
         else:
-            yield from remarks(inner, name, f"{column}_")
+            yield from field_comments(inner, name, f"{column}_")
 
 
 def format_rows() -> Iterator[str]:
@@ -341,31 +353,31 @@ def format_rows() -> Iterator[str]:
     return table(("file", "format"), ([name, str(number)] for name, number in rows.items()))
 
 
-def room_rows() -> Iterator[str]:
-    """Yield the packages with the first sentence that each says of itself."""
-    rooms = [*sorted((ROOT / "replication").iterdir()), ROOT / "leader", ROOT / "leaderless"]
-    known = {"leader": "systems with a leader", "leaderless": "systems without one"}
+def package_rows() -> Iterator[str]:
+    """Yield the packages, each with the summary of its docstring."""
+    packages = [*sorted((ROOT / "replication").iterdir()), ROOT / "leader", ROOT / "leaderless"]
+    known = {"leader": "Leader-based systems.", "leaderless": "Leaderless systems."}
     rows = []
-    for room in rooms:
-        init = room / "__init__.py"
+    for package in packages:
+        init = package / "__init__.py"
         if init.is_file():
-            words = known.get(room.name) or ast.get_docstring(ast.parse(init.read_text()))
-            rows.append([f"`{room.relative_to(ROOT)}/`", (words or "").partition("\n\n")[0]])
+            text = known.get(package.name) or ast.get_docstring(ast.parse(init.read_text()))
+            rows.append([f"`{package.relative_to(ROOT)}/`", (text or "").partition("\n\n")[0]])
     return table(
-        ("folder", "what is in it"),
-        ([name, " ".join(words.split()).replace("``", "`")] for name, words in rows),
+        ("folder", "contents"),
+        ([name, " ".join(text.split()).replace("``", "`")] for name, text in rows),
     )
 
 
-# What is measured in virtual time.
+# Results of simulations.
 
 
 def first_answer() -> Iterator[str]:
     with TemporaryDirectory() as folder:
         command = [sys.executable, "-m", "replication", "simulate", "leader-crash"]
-        there = {**os.environ, "PYTHONPATH": str(ROOT)}
+        environment = {**os.environ, "PYTHONPATH": str(ROOT)}
         done = subprocess.run(
-            command, cwd=folder, env=there, check=True, capture_output=True, text=True
+            command, cwd=folder, env=environment, check=True, capture_output=True, text=True
         )
     yield from ("```", *map(str.rstrip, done.stdout.strip().splitlines()), "```")
 
@@ -384,7 +396,7 @@ def answers() -> Iterator[str]:
 
 
 def log_column_rows() -> Iterator[str]:
-    rows = ([role, ", ".join(f"`{each}`" for each in names)] for role, names in ROLES.items())
+    rows = ([role, ", ".join(f"`{name}`" for name in names)] for role, names in ROLES.items())
     yield from table(("column", "names"), rows)
 
 
@@ -392,7 +404,7 @@ PARTS: dict[str, Callable[[], Iterable[str]]] = {
     "commands": command_pages,
     "checks": check_rows,
     "faults": fault_rows,
-    "measures": measure_rows,
+    "measures": metric_rows,
     "systems": system_rows,
     "databases": database_rows,
     "models": model_rows,
@@ -401,7 +413,7 @@ PARTS: dict[str, Callable[[], Iterable[str]]] = {
     "columns": column_rows,
     "formats": format_rows,
     "log-columns": log_column_rows,
-    "rooms": room_rows,
+    "rooms": package_rows,
 }
 MEASURED: dict[str, Callable[[], Iterable[str]]] = {
     "first-answer": first_answer,
@@ -410,7 +422,7 @@ MEASURED: dict[str, Callable[[], Iterable[str]]] = {
 
 
 def renewed(text: str, *, measure: bool = False) -> str:
-    """Return a page with all its generated parts as the code has them now."""
+    """Return a page with all its generated parts brought up to date."""
 
     def part(match: re.Match[str]) -> str:
         begin, kind, name, end = match.groups()

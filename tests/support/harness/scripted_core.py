@@ -1,4 +1,4 @@
-"""A core without a protocol, for tests of what surrounds a core."""
+"""A core without a protocol, for testing the hosts that run cores."""
 
 from collections.abc import Callable, Iterable
 from dataclasses import dataclass, field
@@ -35,31 +35,31 @@ class NoSettings:
 
 @dataclass
 class ScriptedCore:
-    """Stores each put under its key, tells the next member, and answers; notes every call."""
+    """Stores each put under its key, notifies the next member and replies; logs every call."""
 
     membership: Membership
-    calls: list[tuple[str, int]] = field(default_factory=list)  # (what, monotonic_ns)
+    calls: list[tuple[str, int]] = field(default_factory=list)  # (method, monotonic_ns)
     found: dict[bytes, bytes] = field(default_factory=dict)  # on its disk when it started
     heard: list[tuple[NodeId, Message]] = field(default_factory=list)
     alarm_ns: int | None = None
     wall_ns: int = 0
 
-    def _note(self, what: str, now: Instant) -> None:
-        self.calls.append((what, now.monotonic_ns))
+    def _log_call(self, method: str, now: Instant) -> None:
+        self.calls.append((method, now.monotonic_ns))
         self.wall_ns = now.wall_ns
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
-        self._note("start", now)
+        self._log_call("start", now)
         self.found = dict(saved.scan("kv"))
         return []
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
-        self._note("receive", now)
+        self._log_call("receive", now)
         self.heard.append((sender, message))
         return []
 
     def submit(self, now: Instant, request_id: RequestId, request: Request) -> list[Effect]:
-        self._note("submit", now)
+        self._log_call("submit", now)
         body = request.body
         if not isinstance(body, storage_pb2.PutRequest):
             return [Reply(request_id, storage_pb2.GetResponse())]
@@ -71,7 +71,7 @@ class ScriptedCore:
         return [*effects, Reply(request_id, storage_pb2.PutResponse())]
 
     def wake(self, now: Instant) -> list[Effect]:
-        self._note("wake", now)
+        self._log_call("wake", now)
         if self.alarm_ns is not None and self.alarm_ns <= now.monotonic_ns:
             self.alarm_ns = None
         return []
@@ -80,7 +80,7 @@ class ScriptedCore:
         return self.alarm_ns
 
     def flush(self, now: Instant) -> list[Effect]:
-        self._note("flush", now)
+        self._log_call("flush", now)
         return []
 
     def status(self) -> control_pb2.NodeStatus:

@@ -125,7 +125,7 @@ def test_compare_reports_a_failover_and_stores_all_its_files(tmp_path: Path) -> 
     for name in ("plan.json", "report.html", "report.md", "junit.xml", "../results.db"):
         assert (folder / name).stat().st_size > 0, name
     for side_name in ("leader", "leaderless"):
-        for name in ("hiphrase.jsonl", "events.jsonl", "n1/node.log"):
+        for name in ("history.jsonl", "events.jsonl", "n1/node.log"):
             assert (folder / side_name / name).exists(), name
     assert not cluster_processes(tmp_path)
 

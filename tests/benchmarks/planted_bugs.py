@@ -23,7 +23,7 @@ from replication.protocol import Family
 
 BUGS = {
     "votes twice in a term": ("raft", "planted_raft:votes_twice"),
-    "accepts late responses from before its restart": ("raft", "planted_raft:counts_reads_fresh"),
+    "accepts late responses from before its restart": ("raft", "planted_raft:counts_reads_anew"),
     "does not confirm that it leads before it reads": ("raft", "planted_raft:reads_unconfirmed"),
     "commits entries of older terms by counting (figure 8)": (
         *("raft", "planted_raft:commits_older_terms"),

@@ -48,16 +48,12 @@ def run_failing(bug: Mistake, folder: Path, *edits: tuple[str, str]) -> tuple[Tr
 def test_a_failed_script_has_a_report_with_its_trace(tmp_path: Path) -> None:
     trace, page = run_failing(planted_bug("02-election-votes_for_all"), tmp_path, *ODD)
     assert trace is not None
-    assert [trace_row.words for trace_row in trace.rows] == [
+    assert [row.words for row in trace.rows] == [
         "n2 sends Ask; n1 sends Vote",
         "n3 sends Ask; n1 sends Vote",
     ]
     assert trace.rows[1].changes == [("vote", "n2", "n3")]
-    assert [
-        (trace_row.receiver, trace_row.kind)
-        for trace_row in trace.arrows
-        if trace_row.words == "Vote"
-    ] == [
+    assert [(arrow.receiver, arrow.kind) for arrow in trace.arrows if arrow.words == "Vote"] == [
         ("n2", "answer"),
         ("n3", "wrong"),
     ]
@@ -136,7 +132,7 @@ def test_code_that_raises_or_never_ends_has_a_trace(tmp_path: Path) -> None:
         right, tmp_path, (take, take + 2 * "        self.send(sender, message)\n")
     )
     assert trace is not None
-    assert any(trace_row.words.endswith(" again") for trace_row in trace.rows)
+    assert any(row.words.endswith(" again") for row in trace.rows)
     assert "processor time" in page
 
 
@@ -160,7 +156,7 @@ def test_transactions_are_shown_with_their_keys_and_versions(tmp_path: Path) -> 
     trace = read_trace(Path(found.folder or ""))
     assert trace is not None
     assert trace.headline.endswith("explains it")
-    requests = [trace_row.words for trace_row in trace.rows if " asks " in trace_row.words]
+    requests = [row.words for row in trace.rows if " asks " in row.words]
     assert requests
     assert all(
         re.search(r"(read|write ⟦c\d+:\d+⟧ ⟦.*⟧) k\d{4} and k\d{4}", request)

@@ -130,5 +130,8 @@ def read_fields(
         if all(problems.sound((*path, word)) for word in re.findall(r"\w+", error))
     ]
     for error in errors:
-        problems.add_sentence(path, path_text((*path, error)))
+        if re.split(r"\W", error)[0] in setting_names(kind):
+            problems.add_sentence(path, path_text((*path, error)))
+        else:  # the error is about the backend as a whole
+            problems.add(path, error)
     return settings if problems.sound(path) else None

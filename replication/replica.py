@@ -21,13 +21,14 @@ from google.protobuf.message import Message
 from google.protobuf.wrappers_pb2 import BytesValue
 
 from replication import protocol as seam
+from replication.compat import find_override, with_old_members
 from replication.errors import Indefinite, InvalidRequest, NotLeader, OperationError
 from replication.promises import Promises
 from replication.v1 import control_pb2, event_pb2, storage_pb2
 
-MS: Final = 1_000_000  # in nanoseconds, like every time here
-HASTY_NS: Final = 10_000  # faster than any network: a shorter timer probably lacks ``* MS``
-HASTY_MAX: Final = 100
+MS: Final = 1_000_000  # one millisecond; all times in this API are in nanoseconds
+SHORT_TIMER_NS: Final = 10_000  # faster than any network: a shorter timer probably lacks ``* MS``
+SHORT_TIMERS_MAX: Final = 100
 ROLES: Final = ("follower", "candidate", "leader", "replica")
 
 
@@ -99,15 +100,16 @@ class Disk(MutableMapping[str, Any]):
         return plain
 
 
+@with_old_members
 class Replica:
-    """One node. Override ``start``, ``read``, ``write``, ``receive``, ``ring``; call the rest."""
+    """One node. Override ``start``, ``read``, ``write``, ``receive`` and ``on_timer``."""
 
     family: ClassVar[str] = "leader"  # or "leaderless"
     promises: ClassVar[Promises | None] = None  # the guarantees that the checks enforce
 
     me: str
-    members: tuple[str, ...]  # all nodes, this one too
-    peers: tuple[str, ...]  # the others
+    members: tuple[str, ...]  # all nodes, including this one
+    peers: tuple[str, ...]  # all other nodes
     random: Random
     disk: Disk
     values: dict[str, Held]  # current value by key; the checks use it to compare replicas
@@ -115,35 +117,37 @@ class Replica:
     wall_ns: int  # wall clock, which may be skewed
     role: str
     term: int
-    leader: str  # "" when it knows none
-    _ringing = ""  # the timer whose ``ring`` call is in progress
-    _hasty = 0  # consecutive times that a timer was reset to less than HASTY_NS
+    leader: str  # "" if this node knows no leader
+    _firing_timer = ""  # the timer whose ``on_timer`` call is in progress
+    _short_timer_count = 0  # consecutive times that a timer was reset to under SHORT_TIMER_NS
 
     def start(self) -> None:
         """Handle a start or restart. Only the contents of ``disk`` survive a restart."""
 
     def read(self, request: Request) -> None:
         """Handle a read of ``request.key``; answer now or later."""
-        raise NotImplementedError(f"{type(self).__name__} has no method read")
+        raise NotImplementedError(f"{type(self).__name__} does not implement read")
 
     def write(self, request: Request) -> None:
         """Handle a write of ``request.value``."""
-        raise NotImplementedError(f"{type(self).__name__} has no method write")
+        raise NotImplementedError(f"{type(self).__name__} does not implement write")
 
     def receive(self, sender: str, message: Any) -> None:
         """Handle a message from a peer. It may be delayed, duplicated or reordered."""
 
-    def ring(self, timer: str) -> None:
+    def on_timer(self, timer: str) -> None:
         """Handle the expiry of a timer."""
 
-    def homes(self, key: str) -> tuple[str, ...]:
+    def preference_list(self, key: str) -> tuple[str, ...]:
         """Return the replicas that should store ``key``; by default all members."""
         return self.members
 
     def send(self, to: str, message: Record) -> None:
         """Send a message, which may get lost."""
         if to not in self.peers:
-            raise ValueError(f"{self.me} sends to {to!r}, expected one of {', '.join(self.peers)}")
+            raise ValueError(
+                f"{self.me} cannot send to {to!r}, expected one of {', '.join(self.peers)}"
+            )
         packed = BytesValue(value=msgspec.msgpack.encode(message))
         self._effects.append(seam.Send(to, packed))
 
@@ -180,12 +184,12 @@ class Replica:
         self._reply(request, NotLeader(self.leader, self.term))
 
     def set_timer(self, name: str, after_ns: int) -> None:
-        """Schedule ``ring(name)`` after ``after_ns``, replacing any timer of the same name."""
-        hasty = name == self._ringing and after_ns < HASTY_NS
-        self._hasty = self._hasty + 1 if hasty else 0
-        if self._hasty == HASTY_MAX:
+        """Schedule ``on_timer(name)`` after ``after_ns``, replacing any timer of the same name."""
+        is_short = name == self._firing_timer and after_ns < SHORT_TIMER_NS
+        self._short_timer_count = self._short_timer_count + 1 if is_short else 0
+        if self._short_timer_count == SHORT_TIMERS_MAX:
             raise ValueError(
-                f"the timer {name!r} rings again and again after {after_ns} ns; times are in "
+                f"the timer {name!r} fires repeatedly after only {after_ns} ns; times are in "
                 "nanoseconds: write 50 * MS for 50 ms"
             )
         self._timers[name] = self.now_ns + after_ns
@@ -197,7 +201,7 @@ class Replica:
     def become(self, role: str, term: int = 0, leader: str = "") -> None:
         """Set this node's role, one of ``ROLES``, and record the change in the history."""
         if role not in ROLES:
-            raise ValueError(f"no role {role!r}, expected one of {', '.join(ROLES)}")
+            raise ValueError(f"unknown role {role!r}, expected one of {', '.join(ROLES)}")
         if (role, term, leader) == (self.role, self.term, self.leader):
             return
         self.role, self.term, self.leader = role, term, leader
@@ -233,6 +237,8 @@ class ReplicaCore:
 
     def __init__(self, replica: Replica) -> None:
         self.replica = replica
+        self._on_timer = find_override(replica, "on_timer")
+        self._preference_list = find_override(replica, "preference_list")
         self._kinds = _records(type(replica))
         self.decoder = msgspec.msgpack.Decoder(reduce(or_, self._kinds.values()))
 
@@ -248,9 +254,9 @@ class ReplicaCore:
 
     def start(self, now: seam.Instant, saved: seam.Saved) -> list[seam.Effect]:
         replica = self._at(now)
-        life = seam.begin_life(saved, now.wall_ns)
-        self.life, self._numbers = life.number, life.numbers
-        replica._effects.append(seam.Persist([life.record]))
+        boot = seam.begin_life(saved, now.wall_ns)
+        self.life, self._numbers = boot.number, boot.numbers
+        replica._effects.append(seam.Persist([boot.record]))
         replica.disk = Disk(replica._effects, saved, self._kinds)
         replica.start()
         if not replica.role:
@@ -260,7 +266,9 @@ class ReplicaCore:
     def receive(
         self, now: seam.Instant, sender: seam.NodeId, message: Message
     ) -> list[seam.Effect]:
-        assert isinstance(message, BytesValue), "it is our message_type"
+        assert isinstance(message, BytesValue), (
+            "the backend declares BytesValue as its message_type"
+        )
         self._at(now).receive(sender, self.decoder.decode(message.value))
         return self._done()
 
@@ -269,7 +277,8 @@ class ReplicaCore:
     ) -> list[seam.Effect]:
         replica, body = self._at(now), request.body
         if isinstance(body, _NOT_OFFERED):
-            return [seam.Reply(request_id, InvalidRequest("it offers get, put and delete"))]
+            error = InvalidRequest("a Replica supports only get, put and delete")
+            return [seam.Reply(request_id, error)]
         value = context = None
         if not isinstance(body, storage_pb2.GetRequest):
             data = body.value if isinstance(body, storage_pb2.PutRequest) else None
@@ -286,9 +295,9 @@ class ReplicaCore:
             # An earlier timer's handler may have cancelled or reset this one.
             if at <= now.monotonic_ns and replica._timers.get(name) == at:
                 del replica._timers[name]
-                replica._ringing = name
-                replica.ring(name)
-                replica._ringing = ""
+                replica._firing_timer = name
+                self._on_timer(name)
+                replica._firing_timer = ""
         for _, request in [*replica._open.values()]:
             if request.deadline_ns <= now.monotonic_ns:
                 replica._reply(request, Indefinite("TIMEOUT", "not answered in time"))
@@ -317,7 +326,8 @@ class ReplicaCore:
         replica = self.replica
         for key, stored in sorted(replica.values.items()):
             versions = _versions(stored, bare=True)
-            yield control_pb2.KeyContents(key=key, owners=replica.homes(key), versions=versions)
+            owners = self._preference_list(key)
+            yield control_pb2.KeyContents(key=key, owners=owners, versions=versions)
 
 
 @dataclass(frozen=True)
@@ -331,6 +341,7 @@ class Cores:
 
 
 def make(replica: type[Replica]) -> seam.Backend:
+    """Return the backend whose nodes are instances of ``replica``."""
     doc = (replica.__doc__ or replica.__name__).partition("\n")[0]
     promises = replica.promises or Promises(doc, has_leader=replica.family == "leader")
     return seam.Backend(

@@ -1,4 +1,4 @@
-"""The teaching layer: what a protocol written against it can rely on."""
+"""The ``Replica`` API: the guarantees that a protocol written against it can rely on."""
 
 import re
 import sys
@@ -13,6 +13,7 @@ import pytest
 from replication.analysis.analyse import verdicts
 from replication.analysis.findings import Verdict
 from replication.backends.registry import load_backend
+from replication.compat import MEMBERS, with_old_members
 from replication.errors import ConfigError, Indefinite, InvalidRequest
 from replication.fuzz.seeds import draw_scenario
 from replication.plan.files import read_toml
@@ -39,13 +40,13 @@ class Append(Record):
     entries: list[Entry]
 
 
-class Keeper(Replica):
-    """Does one thing of each kind, and remembers what it was told."""
+class RecordingReplica(Replica):
+    """Produces one effect of each kind, and records its read requests and fired timers."""
 
     def start(self) -> None:
         self.log = [*self.disk.get("log", ())]
-        self.asked: list[Request] = []
-        self.rung: list[str] = []
+        self.reads: list[Request] = []
+        self.fired_timers: list[str] = []
 
     def write(self, request: Request) -> None:
         assert request.value is not None
@@ -55,23 +56,23 @@ class Keeper(Replica):
         self.answer(request, context={"n1": len(self.log)})
 
     def read(self, request: Request) -> None:
-        self.asked.append(request)
+        self.reads.append(request)
 
-    def ring(self, timer: str) -> None:
-        self.rung.append(timer)
+    def on_timer(self, timer: str) -> None:
+        self.fired_timers.append(timer)
         self.stop_timer("late")
 
 
-class Saved(dict[tuple[str, bytes], bytes]):
-    """What one node has on its disk."""
+class FakeDisk(dict[tuple[str, bytes], bytes]):
+    """An in-memory stand-in for one node's disk."""
 
     def get(self, space: str, key: bytes) -> bytes | None:  # type: ignore[override]
         return super().get((space, key))
 
     def scan(self, space: str) -> Iterator[tuple[bytes, bytes]]:
-        return iter(sorted((key, value) for (each, key), value in self.items() if each == space))
+        return iter(sorted((key, value) for (name, key), value in self.items() if name == space))
 
-    def keep(self, effects: list[Any]) -> None:
+    def apply(self, effects: list[Any]) -> None:
         for effect in effects:
             for write in effect.writes if isinstance(effect, Persist) else ():
                 assert isinstance(write, Put)
@@ -82,9 +83,9 @@ def at(ms: int) -> Instant:
     return Instant(ms * MS, ms * MS)
 
 
-def begin(saved: Saved) -> tuple[Any, Any]:
-    core: Any = make(Keeper).create(Membership("n1", ("n1", "n2", "n3")), None, Random(1))
-    saved.keep(core.start(at(1), saved))
+def start_core(saved: FakeDisk, replica_type: type[Replica] = RecordingReplica) -> tuple[Any, Any]:
+    core: Any = make(replica_type).create(Membership("n1", ("n1", "n2", "n3")), None, Random(1))
+    saved.apply(core.start(at(1), saved))
     return core, core.replica
 
 
@@ -98,28 +99,28 @@ def get(deadline_ms: int) -> Submitted:
     return Submitted(storage_pb2.GetRequest(key="k"), deadline_ns=deadline_ms * MS)
 
 
-def test_effects_come_in_the_order_of_the_calls() -> None:
-    core, _ = begin(Saved())
-    assert [type(each) for each in core.submit(at(2), 1, put(1))] == [Persist, Send, Reply]
+def test_effects_follow_program_order() -> None:
+    core, _ = start_core(FakeDisk())
+    assert [type(effect) for effect in core.submit(at(2), 1, put(1))] == [Persist, Send, Reply]
 
 
-def test_the_disk_gives_records_back_after_a_restart() -> None:
-    saved = Saved()
-    core, _ = begin(saved)
-    saved.keep(core.submit(at(2), 1, put(1)))
-    _, again = begin(saved)
+def test_disk_restores_records_after_a_restart() -> None:
+    saved = FakeDisk()
+    core, _ = start_core(saved)
+    saved.apply(core.submit(at(2), 1, put(1)))
+    _, again = start_core(saved)
     assert again.log == [Entry(1, Value(b"v", "c1", 1, 2 * MS))]
 
 
-def test_what_is_read_from_the_disk_cannot_be_changed_in_place() -> None:
-    core, replica = begin(Saved())
+def test_values_read_from_disk_are_immutable() -> None:
+    core, replica = start_core(FakeDisk())
     core.submit(at(2), 1, put(1))
     with pytest.raises(AttributeError, match="append"):
         replica.disk["log"].append("lost at the next crash")
 
 
-def test_a_write_carries_the_context_of_the_answer_before() -> None:
-    core, _ = begin(Saved())
+def test_write_carries_the_context_of_the_previous_response() -> None:
+    core, _ = start_core(FakeDisk())
     reply = core.submit(at(2), 1, put(1))[-1]
     seen: list[Any] = []
     core.replica.write = lambda request: seen.append(request.context)
@@ -128,42 +129,42 @@ def test_a_write_carries_the_context_of_the_answer_before() -> None:
 
 
 def test_a_request_is_answered_once_and_never_after_its_deadline() -> None:
-    core, replica = begin(Saved())
+    core, replica = start_core(FakeDisk())
     assert core.submit(at(2), 1, get(50)) == []
     assert core.wake_at() == 50 * MS
     (late,) = core.wake(at(50))
     assert isinstance(late.result, Indefinite)
-    replica.answer(replica.asked[0], None)
+    replica.answer(replica.reads[0], None)
     assert core.flush(at(51)) == core.wake(at(51)) == []
 
 
-def test_requests_have_numbers_that_no_earlier_life_has_used() -> None:
-    saved = Saved()
+def test_request_ids_are_unique_across_restarts() -> None:
+    saved = FakeDisk()
     numbers = set()
     for _ in range(3):
-        core, replica = begin(saved)
+        core, replica = start_core(saved)
         core.submit(at(2), 1, get(50))
-        numbers.add(replica.asked[0].id)
+        numbers.add(replica.reads[0].id)
     assert len(numbers) == 3
 
 
-def test_a_timer_can_stop_another_that_is_due_with_it() -> None:
-    core, replica = begin(Saved())
+def test_timer_can_cancel_another_that_is_also_due() -> None:
+    core, replica = start_core(FakeDisk())
     replica.set_timer("late", 9 * MS)
     replica.set_timer("early", 5 * MS)
     core.wake(at(20))
-    assert replica.rung == ["early"]
+    assert replica.fired_timers == ["early"]
     assert core.wake_at() is None
 
 
-def test_what_it_does_not_offer_is_refused() -> None:
-    core, _ = begin(Saved())
+def test_unsupported_request_is_rejected() -> None:
+    core, _ = start_core(FakeDisk())
     command = control_pb2.CommandRequest(remove_member=control_pb2.RemoveMember(node="n2"))
     (reply,) = core.submit(at(2), 1, Submitted(command, 100 * MS))
     assert isinstance(reply.result, InvalidRequest)
 
 
-def test_the_first_example_for_contributors_runs_and_reads_stale_values(
+def test_contributing_example_runs_and_returns_stale_reads(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     found = re.search(r"```python\n(.*?)```", CONTRIBUTING.read_text(), re.DOTALL)
@@ -177,8 +178,62 @@ def test_the_first_example_for_contributors_runs_and_reads_stale_values(
     assert verdicts(side.history)["linearizability"].verdict is Verdict.VIOLATED
 
 
+class OldHooks(RecordingReplica):
+    """Overrides the hooks under their old names, and extends one with ``super()``."""
+
+    def ring(self, timer: str) -> None:
+        super().ring(f"old {timer}")  # type: ignore[misc]
+
+    def homes(self, key: str) -> tuple[str, ...]:
+        return self.members[:1]
+
+
+class NewOverOld(OldHooks):
+    def on_timer(self, timer: str) -> None:
+        super().on_timer(f"new {timer}")
+
+
+class OldWithClashingHelper(OldHooks):
+    """Has a helper of its own whose name is the new name of a hook."""
+
+    def homes(self, key: str) -> tuple[str, ...]:
+        return self.preference_list(key)[:1]
+
+    def preference_list(self, key: str) -> tuple[str, ...]:
+        return self.members
+
+
+@pytest.mark.parametrize(
+    ("replica_type", "fired"),
+    [(OldHooks, "old t"), (NewOverOld, "old new t"), (OldWithClashingHelper, "old t")],
+)
+def test_old_hook_names_work_as_overrides_and_calls(
+    replica_type: type[Replica], fired: str
+) -> None:
+    core, replica = start_core(FakeDisk(), replica_type)
+    replica.set_timer("t", 5 * MS)
+    core.wake(at(20))
+    replica.ring("t")
+    replica.on_timer("t")
+    assert replica.fired_timers == [fired] * 3
+    replica.values["k"] = Value(b"v", "c1", 1)
+    assert [entry.owners for entry in core.contents()] == [["n1"]]
+
+
+def test_old_names_of_data_members_forward_to_the_new_ones(monkeypatch: pytest.MonkeyPatch) -> None:
+    class Counter:
+        count = 0
+
+    monkeypatch.setitem(MEMBERS, f"{__name__}:{Counter.__qualname__}", {"tally": "count"})
+    with_old_members(Counter)
+    counter: Any = Counter()
+    counter.tally += 2
+    assert (counter.count, counter.tally, Counter.count) == (2, 2, 0)
+    assert type("Old", (Counter,), {"tally": 5})().count == 5
+
+
 class Typo(Replica):
-    """Has a mistake in its only method."""
+    """Has a misspelled attribute in its only method."""
 
     def write(self, request: Request) -> None:
         self.valuez[request.key] = request.value  # type: ignore[attr-defined]
@@ -187,21 +242,21 @@ class Typo(Replica):
 
 
 class Misnamed(Replica):
-    """Begins with a role that there is not."""
+    """Starts with a role that does not exist."""
 
     def start(self) -> None:
         self.become("folower")
 
 
 class Silent(Replica):
-    """Never leads."""
+    """Never becomes leader."""
 
     def start(self) -> None:
         self.become("follower")
 
 
-def broken(replica: type[Replica], monkeypatch: pytest.MonkeyPatch) -> str:
-    """Return what a run with this replica broke of."""
+def run_until_error(replica: type[Replica], monkeypatch: pytest.MonkeyPatch) -> str:
+    """Return the error that ends a run with this replica."""
     module = ModuleType("broken")
     monkeypatch.setitem(sys.modules, "broken", module)
     monkeypatch.setattr(module, "backend", make(replica), raising=False)
@@ -210,22 +265,22 @@ def broken(replica: type[Replica], monkeypatch: pytest.MonkeyPatch) -> str:
     return history.problems[0]
 
 
-def test_a_core_that_raises_is_told_with_its_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    words = broken(Typo, monkeypatch)
-    assert "has no attribute 'valuez' (test_replica.py, line " in words
-    assert "self.valuez[request.key] = request.value" in words
+def test_exception_is_reported_with_its_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    message = run_until_error(Typo, monkeypatch)
+    assert "has no attribute 'valuez' (test_replica.py, line " in message
+    assert "self.valuez[request.key] = request.value" in message
 
 
-def test_what_misuses_a_replica_is_told_with_its_own_line(monkeypatch: pytest.MonkeyPatch) -> None:
-    words = broken(Misnamed, monkeypatch)
-    assert "no role 'folower', expected one of follower, candidate" in words
-    assert "(test_replica.py, line " in words
+def test_api_misuse_is_reported_with_the_callers_line(monkeypatch: pytest.MonkeyPatch) -> None:
+    message = run_until_error(Misnamed, monkeypatch)
+    assert "unknown role 'folower', expected one of follower, candidate" in message
+    assert "(test_replica.py, line " in message
 
 
-def test_a_cluster_that_does_not_serve_says_what_is_missing(
+def test_unavailable_cluster_reports_what_is_missing(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    assert "no leader is known to n1, n2, n3, n4, n5" in broken(Silent, monkeypatch)
+    assert "no leader is known to n1, n2, n3, n4, n5" in run_until_error(Silent, monkeypatch)
 
 
 SHARES = """
@@ -252,7 +307,7 @@ backend = make(Shares)
 def test_replicas_of_one_process_share_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As on real nodes: a dict in the class body would be a store that needs no messages."""
+    """As on real nodes, a dict in the class body is not shared between replicas."""
     (tmp_path / "shares.py").write_text(SHARES)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "shares", raising=False)
@@ -263,25 +318,25 @@ def test_replicas_of_one_process_share_nothing(
     backend = apart(load_backend("shares:backend"), "shares:backend")
     assert isinstance(backend.create, Apart)
     first, second = (
-        backend.create(Membership(each, ("n1", "n2")), None, Random(1)) for each in "12"
+        backend.create(Membership(node, ("n1", "n2")), None, Random(1)) for node in "12"
     )
     for core in (first, second):
-        core.start(at(1), Saved())
+        core.start(at(1), FakeDisk())
     first.submit(at(2), 1, put(1))
     assert backend.create.changed() == ["Shares.everything", "Shares.write()"]
     assert line_of_name(SHARES, "Shares.everything") == 7
 
 
 @pytest.mark.parametrize(
-    ("body", "words"),
+    ("body", "message"),
     [
         ("while True: pass", "this step does not end; is there an endless loop? (hangs.py, line 7"),
         ("self.set_timer('t', 50)", "write 50 * MS for 50 ms (hangs.py, line 7"),
         ("self.set_timer('t', 20_000); sorted(range(20_000))", "time stands still; does each"),
     ],
 )
-def test_a_protocol_that_hangs_is_told_with_its_line(
-    body: str, words: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+def test_hang_is_reported_with_its_line(
+    body: str, message: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(loop, "PATIENCE_S", 0.1)
     monkeypatch.setattr(loop, "PROGRESS_NS", 10 * MS)  # in 0.1 s: as slow as a real storm
@@ -290,7 +345,7 @@ class Hangs(Replica):
     def start(self):
         self.become("leader", 1, self.me)
         self.set_timer("t", 1)
-    def ring(self, timer):
+    def on_timer(self, timer):
         {body}
 backend = make(Hangs)
 """
@@ -299,11 +354,13 @@ backend = make(Hangs)
     monkeypatch.delitem(sys.modules, "hangs", raising=False)
     chosen = ["cluster.leader=hangs:backend", "expect=[]"]
     history = simulate(make_plan(load_scenario("leader-crash", chosen), 1), Family.LEADER).history
-    assert words in history.problems[0]
+    assert message in history.problems[0]
 
 
-def test_nobody_joins_a_replica(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
-    """A protocol that knows its members by ``self.members`` alone looked for itself for ever."""
+def test_replica_backend_has_fixed_membership(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    """``self.members`` is fixed, so a joining node would never find itself in it."""
     (tmp_path / "shares.py").write_text(SHARES)
     monkeypatch.syspath_prepend(tmp_path)
     monkeypatch.delitem(sys.modules, "shares", raising=False)
@@ -312,7 +369,7 @@ def test_nobody_joins_a_replica(tmp_path: Path, monkeypatch: pytest.MonkeyPatch)
     for leaderless in ("dynamo", "shares:backend"):
         tables = {**storm, "cluster": {"leaderless": leaderless}}
         drawn = [draw_scenario(tables, "storm", seed) for seed in range(1, 20)]
-        kinds = {each["kind"] for one in drawn for each in one["fault"]}
+        kinds = {fault["kind"] for scenario in drawn for fault in scenario["fault"]}
         changes = {"join", "leave", "replace"} & kinds
         assert bool(changes) == (leaderless == "dynamo")
     assert kinds

@@ -36,8 +36,8 @@ def lab_command(context: click.Context) -> None:
     """Ten labs about replication, checked by the simulator.
 
     \b
-    $ replication lab                      what there is, and your points so far
-    $ replication lab start 5 quorums      the sheet and a file to begin with
+    $ replication lab                      list the labs and your points so far
+    $ replication lab start 5 quorums      write the instructions and starter code
     $ cd quorums && replication lab check
     """
     if context.invoked_subcommand is None:
@@ -63,7 +63,7 @@ def _list() -> None:
         points = f"{scores[lab.name]} of {points_max}" if lab.name in scores else points_max
         table.add_row(str(lab.number), f"{lab.title}{kind}", lab.hours, points)
     Console().print(table)
-    click.echo("\nBegin one: replication lab start 5 quorums")
+    click.echo("\nStart one: replication lab start 5 quorums")
 
 
 def _points_so_far() -> dict[str, int]:
@@ -83,8 +83,8 @@ def _points_so_far() -> dict[str, int]:
 @lab_command.command("start")
 @click.argument("lab")
 @click.argument("folder", type=click.Path(file_okay=False, path_type=Path), required=False)
-@click.option("--student", help="Your id in the course: the seeds of your own runs follow from it.")
-@click.option("--course", default="", help="The word that your lecturer gave out, if any.")
+@click.option("--student", help="Your student id. It determines the seeds of your runs.")
+@click.option("--course", default="", help="The course code from your lecturer, if any.")
 def start_command(lab: str, folder: Path | None, student: str | None, course: str) -> None:
     """Write the instructions and starter code of LAB to FOLDER.
 
@@ -101,14 +101,14 @@ def start_command(lab: str, folder: Path | None, student: str | None, course: st
     task = Task(definition.name, student or f"guest-{token_hex(3)}", course)
     folder = folder or Path(definition.name.partition("-")[2])
     if any((folder / name).exists() for name in (LOCK, *definition.files)):
-        raise ConfigError([f"{folder} has a lab already, and nothing is overwritten"])
+        raise ConfigError([f"{folder} already contains a lab; choose another folder"])
     folder.mkdir(parents=True, exist_ok=True)
     for part in task.parts(definition):
         for name in (part.scenario, *(question.scenario for question in part.question)):
             scenario = definition.folder / name.partition(":")[0]
             if scenario.is_file():  # the others are installed
                 shutil.copyfile(scenario, folder / scenario.name)
-    lock, comment = asdict(task), "Whose lab this is. Hand it in as it is."
+    lock, comment = asdict(task), "Identifies the lab and the student. Submit it unchanged."
     for name, template in definition.files.items():
         text = template.read_text(encoding="utf-8")
         if name == ANSWERS:
@@ -131,20 +131,20 @@ def sheet(lab: "Lab", task: "Task") -> str:
 
 @lab_command.command("check")
 @folder_argument
-@click.option("--part", type=click.IntRange(1), help="This part only.")
-@click.option("--seed", type=click.IntRange(0), help="This seed instead of your own ones.")
+@click.option("--part", type=click.IntRange(1), help="Check only this part.")
+@click.option("--seed", type=click.IntRange(0), help="Use this seed instead of your own seeds.")
 @click.option(
     "--key",
     type=click.File(encoding="utf-8"),
-    help="For graders: the file of that name from `lab grade`; checks the hidden seeds too.",
+    help="For graders: seeds.key from `lab grade`, to check the hidden seeds too.",
 )
-@click.option("--course", help="For graders: the word that you gave out.")
-@click.option("--lab", "wanted", help="For graders: which lab it has to be.")
+@click.option("--course", help="For graders: the course code that you gave to students.")
+@click.option("--lab", "wanted", help="For graders: check the submission as this lab.")
 @click.option("--results", type=click.Path(path_type=Path), help="Where to write results.json.")
 @click.option(
     "--node",
     type=click.Path(path_type=Path),
-    help="A program in any language instead; FOLDER may be the number of a lab.",
+    help="Check this Maelstrom node program instead; FOLDER may be a lab number.",
 )
 def check_command(
     folder: Path,
@@ -178,7 +178,7 @@ def check_command(
     task = (known or Task(wanted or "")).of_course(course)
     lab = find_lab(wanted or task.lab)
     if part is not None and part > len(task.parts(lab)):
-        raise ConfigError([f"{lab.name} has {len(task.parts(lab))} parts, and no part {part}"])
+        raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(task.parts(lab))}"])
 
     def keep(found: "Sequence[Result]") -> None:
         if part is None and seed is None:
@@ -198,7 +198,7 @@ def check_command(
     shown = [result for result in found if part in (None, result.number)]
     score, score_max = points(shown)
     if key is not None:  # checked one at a time, so print the id for a lecturer to compare
-        click.echo(f"{lab.name} of {task.student or f'nobody: there is no {LOCK}'}")
+        click.echo(f"{lab.name} of {task.student or f'an unknown student: {LOCK} is missing'}")
     click.echo(f"{score} of {score_max} points")
     for result in shown:
         _tell(result, folder, lab, node, graded=key is not None)
@@ -241,14 +241,14 @@ def _tell(result: "Result", folder: Path, lab: "Lab", node: Path | None, graded:
     if result.seed is not None and not result.part.question:
         program = "" if node is None else f"{lab.number} --node {node} "
         again = f"replication lab check {program}--part {result.number} --seed {result.seed}"
-        click.echo(f"{INDENT}Again: {again}")
+        click.echo(f"{INDENT}Reproduce: {again}")
         if result.part.scenario and node is None and not graded:
-            click.echo(f"{INDENT}By hand: {_by_hand(result, lab)}")
+            click.echo(f"{INDENT}Debug:     {_by_hand(result, lab)}")
             watched = f"{result.number} --seed {result.seed}"
-            click.echo(f"{INDENT}Watch:   replication lab watch {watched}")
+            click.echo(f"{INDENT}Watch:     replication lab watch {watched}")
     page = None if graded else write_page(folder / "runs", result.number, result.miss, trace)
     if page:
-        click.echo(f"{INDENT}Page:  {page}")
+        click.echo(f"{INDENT}Report:    {page}")
     _show_printed(result.miss.printed, page)
 
 
@@ -280,9 +280,10 @@ def _show_printed(printed: str, page: Path | None) -> None:
     if page:
         page.with_name("printed.txt").write_text(printed, encoding="utf-8")
     left = len(lines) - PRINTED_LINES
-    more = f", the last of {len(lines):,} lines" if left > 0 else ""
-    where = f"; all are in {page.with_name('printed.txt')}" if page and left > 0 else ""
-    click.echo(f"{INDENT}Your code printed{more}{where}:")
+    more = f" {len(lines):,} lines" if left > 0 else ""
+    where = f" (see {page.with_name('printed.txt')})" if page and left > 0 else ""
+    tail = f". The last {PRINTED_LINES}" if left > 0 else ""
+    click.echo(f"{INDENT}Your code printed{more}{where}{tail}:")
     for line in lines[-PRINTED_LINES:]:
         click.echo(f"{INDENT}  {line}")
 
@@ -298,18 +299,18 @@ def submit_command(folder: Path) -> None:
     from replication.lab.grader import submit
 
     path, names = submit(folder)
-    click.echo(f"{path} has {' and '.join(names)}: hand it in")
+    click.echo(f"Submit {path}, which contains {' and '.join(names)}")
 
 
 @lab_command.command("grade")
 @click.argument("submissions", type=click.Path(exists=True, file_okay=False, path_type=Path))
 @click.option("--out", type=click.Path(file_okay=False, path_type=Path), default=Path("grades"))
-@click.option("--course", help="The word that you gave to your students.")
+@click.option("--course", help="The course code that you gave to your students.")
 @click.option(
     "--workers",
     type=Workers(cluster=False),
     metavar="N",
-    help="Submissions at a time, one per core by default.",
+    help="Submissions to grade in parallel; by default one per core.",
 )
 def grade_command(submissions: Path, out: Path, course: str | None, workers: int | None) -> None:
     """Grade the zips, folders and files in SUBMISSIONS.
@@ -334,12 +335,14 @@ def grade_command(submissions: Path, out: Path, course: str | None, workers: int
             path = write_grades(out, sorted(grades, key=lambda result: result.name))
             click.echo(f"{len(grades)} graded: {path}")
     if grader_errors := sum(result.broke for result in grades):
-        fail(f"{grader_errors} not graded: the grader broke. Try again.", ExitCode.BROKEN)
+        fail(
+            f"{grader_errors} not graded: internal error in the grader. Try again.", ExitCode.BROKEN
+        )
 
 
 @lab_command.command("gradescope")
 @click.argument("lab")
-@click.option("--course", default="", help="The word that you gave to your students.")
+@click.option("--course", default="", help="The course code that you gave to your students.")
 @click.option("--out", type=click.Path(dir_okay=False, path_type=Path), default="autograder.zip")
 def gradescope_command(lab: str, course: str, out: Path) -> None:
     """Pack the autograder of LAB for Gradescope.

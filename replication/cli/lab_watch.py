@@ -18,13 +18,18 @@ if TYPE_CHECKING:
 @click.argument(
     "folder", type=click.Path(file_okay=False, path_type=Path), default=Path(), required=False
 )
-@click.option("--seed", type=click.IntRange(0), help="This seed instead of your own ones.")
-@click.option("--port", type=click.IntRange(0, 65535), default=0, help="By default, a free one.")
+@click.option("--seed", type=click.IntRange(0), help="Use this seed instead of your own seeds.")
+@click.option(
+    "--port",
+    type=click.IntRange(0, 65535),
+    default=0,
+    help="Port of the page; by default a free one.",
+)
 @click.option("--browser/--no-browser", default=True, help="Open the page in a browser.")
 def watch_command(
     part: int | None, folder: Path, seed: int | None, port: int, browser: bool
 ) -> None:
-    """Watch your protocol fail in PART, or the first failing one.
+    """Replay the failure of PART, or of the first failing part.
 
     The page starts just before the wrong answer. Step back and forth, click a replica to see its
     state, and drop or delay a message to see the effect.
@@ -51,19 +56,19 @@ def _failed(lab: "Lab", task: "Task", folder: Path, part: int | None, seed: int 
 
     parts = dict(enumerate(task.parts(lab), 1))
     if part is not None and part not in parts:
-        raise ConfigError([f"{lab.name} has {len(parts)} parts, and no part {part}"])
+        raise ConfigError([f"{lab.name} has no part {part}, only 1 to {len(parts)}"])
     runs = [
         number for number, definition in parts.items() if definition.scenario or definition.swarm
     ]
     if part not in (None, *runs):
-        raise ConfigError([f"part {part} has no run to watch: `replication lab check` explains it"])
+        raise ConfigError([f"part {part} is not a simulated run; use `replication lab check`"])
     for number in runs if part is None else [part]:
         result = check(lab, task, folder, only=number, seed=seed)[number - 1]
         if result.miss is not None:
             return result
-    which = f"part {part}" if part else "every part that is simulated"
+    which = f"part {part}" if part else "every simulated part"
     raise ConfigError(
-        [f"{which} passes: nothing to watch. `replication lab check` tries the others"]
+        [f"{which} passes, so there is nothing to watch; `replication lab check` runs all parts"]
     )
 
 
@@ -81,7 +86,7 @@ def _failure(lab: "Lab", result: "Result", folder: Path) -> "Failure":
     result.miss, trace = explained(lab, result, source)
     moment = moment_of(lab, result)
     if moment is None:
-        raise ConfigError([f"part {result.number} has no run to watch: {result.miss.words}"])
+        raise ConfigError([f"part {result.number} has no run to watch: {result.miss.message}"])
     load(source)
     plan = make_plan(read_scenario(moment.scenario, source.module, source.name), moment.seed)
-    return Failure(plan, Family(lab.side), moment.at_ns, result.miss.words, trace)
+    return Failure(plan, Family(lab.side), moment.at_ns, result.miss.message, trace)

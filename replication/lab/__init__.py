@@ -4,7 +4,7 @@ A lab is a directory in ``course`` with ``lab.toml``, the assignment sheet, star
 files that its parts need. A part is one of four kinds:
 
 - ``scenario``: a simulated run, as clients observe it. It passes when every ``[[expect]]`` is met.
-- ``swarm``: the same, with a different workload and different faults for each seed.
+- ``swarm``: fuzzing; the same, with a different workload and different faults for each seed.
 - ``script``: rare interleavings of messages and restarts, applied to one replica. A scenario may
   also have a script, so that a bug is found regardless of the seeds.
 - ``question``: questions about runs of the two built-in clusters, for experiments.

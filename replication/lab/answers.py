@@ -108,14 +108,11 @@ def _misread(question: Question, answer: object, seed: int) -> str | None:
         except ValueError as error:
             return f"{question.name}: {error}"
     elif not isinstance(answer, int | float | str):
-        return (
-            f'{question.name} is {shown(answer)}, expected what the run shows, such as "{reported}"'
-        )
+        return f'{question.name} is {shown(answer)}, expected one value, such as "{reported}"'
     row, variant = measure_words(name), question.scenario.partition(":")[2]
     where = ", ".join(filter(None, (f'"{row[:1].upper()}{row[1:]}"', variant, side.title)))
-    return (
-        f"{question.name} is {shown(answer)}. Your run, with seed {seed}, says otherwise: {where}"
-    )
+    mismatch = f"Your run with seed {seed} shows another value: {where}"
+    return f"{question.name} is {shown(answer)}. {mismatch}"
 
 
 def _bare(value: object) -> str:
@@ -133,7 +130,7 @@ def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> st
     [expected] = plan.expectations
     low, high = expected.above or 0, expected.below or 0
     if question.spread and not 0 < low < high <= question.spread * low:
-        return f"{question.name}: the range needs above and below, at most {question.spread}-fold"
+        return f"{question.name}: give above and below, at most a factor of {question.spread} apart"
     side, history = observe(question.scenario, question.side, seed)
     [result] = judge(plan.expectations, {question.side: side})
     if result.verdict is Verdict.VALID:
@@ -146,13 +143,13 @@ def _wrong_guess(question: Question, answer: Mapping[str, Any], seed: int) -> st
             and (expected.equals is None or least <= expected.equals <= greatest)
         ):
             return None
-    return f"{question.name}: you expected that {result.words}; observed: {result.observed}"
+    return f"{question.name}: you predicted that {result.words}; observed: {result.observed}"
 
 
 def _meant(name: str, answers: Mapping[str, Any]) -> str:
     """Return a hint about an answer whose name nearly matches ``name``, or "" if there is none."""
     similar = next((key for key in answers if spelled(key) == spelled(name) and key != name), "")
-    return f'; "{similar}" is not its name' if similar else ""
+    return f'; is "{similar}" a typo?' if similar else ""
 
 
 def _expecting(scenario: str, expect: Sequence[Mapping[str, Any]]) -> Plan:
@@ -174,7 +171,8 @@ def _wrong_choice(question: Question, answer: object, seed: int) -> str | None:
     side, _ = observe(question.scenario, family, seed)
     for result in judge(plan.expectations, {family: side}):
         if result.verdict is not Verdict.VALID:
-            return f"{question.name}: needed is that {result.words}; observed: {result.observed}"
+            requirement = f"the service requires that {result.words}"
+            return f"{question.name}: {requirement}; observed: {result.observed}"
     return None
 
 
@@ -190,7 +188,7 @@ def _wrong_proof(question: Question, answer: object, seed: int, least: int) -> s
         if named <= {by_index[index] for index in witness.operations}:
             return None
     write_ids = " and ".join(sorted(named))
-    return f"{question.name}: in the run with seed {seed} no violation names {write_ids}"
+    return f"{question.name}: no violation in the run with seed {seed} involves {write_ids}"
 
 
 @lru_cache(maxsize=32)

@@ -14,7 +14,7 @@ COURSE = Path(__file__).parent / "course"
 LOCK = "lab.lock"
 ANSWERS = "answers.toml"
 WHOSE = "whose"  # copy of the lock inside the answers file, which may be submitted alone
-# 1: students predicted instead of measuring. 1 and 2: runs gave other numbers (see ``earlier``).
+# Format 1 asks for predictions. Runs of formats 1 and 2 gave other numbers (``legacy_answers``).
 FORMAT = 3
 
 
@@ -60,7 +60,7 @@ class Twist(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
 
 
 class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
-    """One lab."""
+    """The definition of one lab, from its ``lab.toml``."""
 
     title: str
     lesson: str
@@ -69,18 +69,18 @@ class Lab(msgspec.Struct, frozen=True, forbid_unknown_fields=True):
     part: tuple[Part, ...]
     cost_s: float = 0  # CPU time to grade one solution, including the hidden seeds
     side: Literal["", "leader", "leaderless"] = ""  # "": no protocol is written
-    no_program: str = ""  # why its clusters can't be made of programs in other languages
+    no_program: str = ""  # why the lab cannot check a program in another language (--node)
     twist: tuple[Twist, ...] = ()
     folder: Path = COURSE
 
     @property
     def name(self) -> str:
-        """The name of its folder, "05-quorums"."""
+        """The name of the lab's directory, such as "05-quorums"."""
         return self.folder.name
 
     @property
     def number(self) -> int:
-        """Its place in the course."""
+        """The position of the lab in the course, from 1."""
         return int(self.name.partition("-")[0])
 
     @property
@@ -158,7 +158,8 @@ def find_lab(wanted: str) -> Lab:
     for lab in labs:
         if wanted in (lab.name, str(lab.number), lab.name.partition("-")[2]):
             return lab
-    raise ConfigError([f"no lab {wanted!r}; there are: {', '.join(lab.name for lab in labs)}"])
+    names = ", ".join(lab.name for lab in labs)
+    raise ConfigError([f"unknown lab {wanted!r}, expected one of {names}"])
 
 
 def read_lab(folder: Path) -> Lab:
@@ -170,8 +171,8 @@ def read_lab(folder: Path) -> Lab:
 def read_task(folder: Path) -> Task:
     """Return the assignment in a directory; raise ConfigError if there is none."""
     if (task := find_task(folder)) is None:
-        begin = "begin with: replication lab start 5 quorums"
-        raise ConfigError([f"{folder} has no {LOCK}: it is not the folder of a lab; {begin}"])
+        hint = "create one with: replication lab start 5 quorums"
+        raise ConfigError([f"{folder} is not a lab folder: {LOCK} is missing; {hint}"])
     return task
 
 
@@ -200,7 +201,7 @@ def _converted(path: Path, found: object, kind: type[T]) -> T:
 
 
 def guide() -> str:
-    """Return the page for lecturers as Markdown."""
+    """Return the lecturer's guide as Markdown."""
     from jinja2 import Template
 
     text = Path(__file__).with_name("guide.md").read_text(encoding="utf-8")

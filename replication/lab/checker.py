@@ -97,7 +97,7 @@ def check(
 def read_source(path: Path) -> tuple[Source, list[str]]:
     """Return a submitted file and its errors: unreadable, invalid syntax, or forbidden code."""
     if not path.is_file():
-        return Source(path.name, ""), [f"there is no {path.name}"]
+        return Source(path.name, ""), [f"{path.name} is missing"]
     try:
         text = read_text(path)
     except ConfigError as error:
@@ -131,7 +131,7 @@ def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
         imported |= {(alias.asname or alias.name).partition(".")[0] for alias in names}
         for module in modules:
             if module not in IMPORTS and module.partition(".")[0] not in IMPORTS:
-                explanation = "time, chance, messages and disk come from self"
+                explanation = "use self for time, randomness, messages and disk"
                 yield node.lineno, f"import {module} is not allowed: {explanation}"
     for node in ast.walk(tree):
         if isinstance(node, ast.Attribute | ast.Subscript) and isinstance(node.ctx, ast.Store):
@@ -139,7 +139,7 @@ def _foreign(tree: ast.AST) -> Iterator[tuple[int, str]]:
             while isinstance(root, ast.Attribute | ast.Subscript):
                 root = root.value
             if isinstance(root, ast.Name) and root.id in imported:
-                explanation = "replicas share nothing: what one knows belongs to self"
+                explanation = "replicas share no memory, so store state on self"
                 yield node.lineno, f"{ast.unparse(node)} = ... is not allowed: {explanation}"
 
 
@@ -165,9 +165,9 @@ def _check_part(lab: Lab, result: Result, source: Source, seeds: Sequence[int]) 
             result.seed = seed
             break
     # A run that timed out does not show the root cause. A short script may reveal it.
-    if part.script and (result.miss is None or result.miss.words == OUT_OF_TIME):
+    if part.script and (result.miss is None or result.miss.message == OUT_OF_TIME):
         miss = _play(lab, part, source)
-        if miss is not None and (result.miss is None or miss.words != OUT_OF_TIME):
+        if miss is not None and (result.miss is None or miss.message != OUT_OF_TIME):
             result.miss, result.seed = miss, None
     if result.miss is None:
         result.score = part.points
@@ -188,16 +188,16 @@ def _simulate(lab: Lab, part: Part, source: Source, seed: int) -> Miss | None:
     choice = plan.backends[starter.family]
     ran.history.promises = starter.promises(choice.settings, len(plan.nodes))
     if ran.history.operations and not _is_of(plan, ran.history):
-        message = "the run is not the one that its seed gives: the code has changed what happened"
+        message = "the history does not match its seed: the submission tampered with the run"
         return Miss(message, forged=ran.history)
     rules = functions(lab.folder / part.rule) if part.rule else []
     miss = judge(plan, part, lab.side, ran.history, rules)
     if miss is None:
         return None
     if ran.shared:
-        causes = [miss.words, *miss.causes]
+        causes = [miss.message, *miss.causes]
         miss = msgspec.structs.replace(
-            miss, words=ran.shared, causes=causes, hint="", proved="", shared=True
+            miss, message=ran.shared, causes=causes, hint="", witness_hint="", is_shared_state=True
         )
     return msgspec.structs.replace(miss, printed=ran.printed)
 
@@ -257,16 +257,16 @@ def _play(lab: Lab, part: Part, source: Source) -> Miss | None:
 def _play_case(there: Sandbox, case: Case, starter: ModuleType) -> Miss | None:
     node = ScriptedNode(there, starter)
     try:
-        node.begin()
+        node.reset()
         case(node, starter)
     except (AssertionError, Failed) as error:
         hint = " ".join((case.__doc__ or "").split())
-        return Miss(str(error), hint=hint, printed=node.printed, played=node.played)
+        return Miss(str(error), hint=hint, printed=node.printed, played=node.applied_steps)
     except (LookupError, ValueError, AttributeError, StopIteration):
         # The test case depends on a message that the replica did not send.
         title = case.__name__.replace("_", " ")
-        message = f"{title}: n1 did not send what this is checked by"
-        return Miss(message, played=node.played)
+        message = f"{title}: n1 did not send the message that this check needs"
+        return Miss(message, played=node.applied_steps)
     return None
 
 
@@ -303,13 +303,15 @@ def reason(result: Result) -> Iterator[str]:
     """Yield the reasons why a part scored no points, and a hint."""
     if result.miss is None:
         if not result.ran:
-            yield result.untested or "not tried yet"
+            yield result.untested or "not run yet"
         return
-    yield result.miss.words
+    yield result.miss.message
     yield from result.miss.causes
     uses_part_hint = result.part.question or result.miss.played
-    hint = result.miss.proved or result.miss.hint or (result.part.hint if uses_part_hint else "")
-    if hint and not _LINE_OF_CODE.search(result.miss.words):
+    hint = (
+        result.miss.witness_hint or result.miss.hint or (result.part.hint if uses_part_hint else "")
+    )
+    if hint and not _LINE_OF_CODE.search(result.miss.message):
         yield f"Hint: {hint}"
 
 

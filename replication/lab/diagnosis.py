@@ -19,32 +19,33 @@ from replication.plan.plan import Plan
 from replication.trace.focus import proof_of
 
 Rule = Callable[[History], None]
-SERVING = "Who leads tells the others again and again, and each names its leader in self.become."
+SERVING = "The leader must send heartbeats, and each follower must pass its leader to self.become."
 ELECTED = (
-    "Nobody leads. Does a follower stand when it hears no leader, and who wins if all stand at the "
-    "same moment?"
+    "No leader was elected. Does a follower become a candidate when its election timer fires? "
+    "Who wins if all do so at the same moment?"
 )
 RULE = "rule"
 HINTS = {  # for safety guarantees, even if a part does not list them as expectations
     "durability": "On how many disks was the write when it was acknowledged?",
-    "linearizability": "Who may have taken a newer write, and does the replica that answers know?",
-    "freshness": "Did one of the replicas that were asked have the write?",
-    "conflicts": "Had the client that wrote seen what its write replaced?",
+    "linearizability": "Could another replica have a newer write than the one that answered?",
+    "freshness": "Did the read quorum include a replica that had the write?",
+    "conflicts": "Had the client read the value that its write replaced?",
 }
 ANOTHER_KEY = (
-    "Whose request is this the answer to? What waits at an index may have got another entry there."
+    "Which request does this response belong to? A new leader may have replaced the log entry "
+    "that a pending request waits for."
 )
-REFUSED = "To refuse says that nothing was done. Could this write still take effect?"
+REFUSED = "self.refuse means that the request had no effect. Could this write still take effect?"
 LACKED = (
-    "A later leader lacks what an earlier one had shown. Which replicas had it then, and what does "
-    "a new leader do first?"
+    "A later leader lacks a write that an earlier one exposed. Which replicas had it then, and "
+    "what must a new leader do first?"
 )
 
 
 class Miss(msgspec.Struct, frozen=True):
     """Why a seed did not pass."""
 
-    words: str
+    message: str
     causes: Sequence[str] = ()
     hint: str = ""
     findings: RunFindings | None = None
@@ -53,9 +54,9 @@ class Miss(msgspec.Struct, frozen=True):
     forged: History | None = None  # a history that the submission tampered with
     at_ns: int | None = None  # time of the incorrect response, if it was determined
     about: str = ""  # the check or metric that failed; RULE: a rule of the part
-    shared: bool = False  # the message is about state shared between replicas
+    is_shared_state: bool = False  # the message is about state shared between replicas
     played: Sequence[Sequence[object]] = ()  # the steps that a script applied to n1
-    proved: str = ""  # a hint derived from the incorrect response; takes precedence over ``hint``
+    witness_hint: str = ""  # derived from the incorrect response; takes precedence over ``hint``
 
 
 def judge(
@@ -140,7 +141,7 @@ def _reason(
             witness.causes[:2],
             _hint(part, plan, broken[0]),
             about=broken[0],
-            proved=proved(history, witness),
+            witness_hint=proved(history, witness),
         )
     first = min(missed, key=lambda result: result.verdict is Verdict.UNKNOWN)
     message = f"expected: {first.words}; observed: {first.observed}"

@@ -110,7 +110,7 @@ def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | 
     miss, trace = result.miss, None
     assert miss is not None, "the part failed"
     if miss.played:
-        return miss, _told(play_again, source, MEMBERS, miss.played, miss.words).trace
+        return miss, _told(play_again, source, MEMBERS, miss.played, miss.message).trace
     candidates, history = to_explain(lab, result), miss.history
     if not candidates or result.seed is None:
         return miss, None
@@ -121,29 +121,29 @@ def _explained(lab: Lab, result: Result, source: Source) -> tuple[Miss, Trace | 
     if trace is not None:
         trace.origin_ns = history.load_start_ns if history else 0
         miss = msgspec.structs.replace(miss, at_ns=trace.rows[-1].at_ns)
-        if miss.shared:
-            trace.headline, trace.words = miss.words, trace.headline
+        if miss.is_shared_state:
+            trace.headline, trace.words = miss.message, trace.headline
         else:
-            miss = msgspec.structs.replace(miss, words=trace.words, causes=trace.causes)
+            miss = msgspec.structs.replace(miss, message=trace.words, causes=trace.causes)
             finding = miss.findings and miss.findings.sides[lab.side].findings.get(miss.about)
             if finding and finding.witnesses and history:
                 hint = proved(history, finding.witnesses[explanation.place])
-                miss = msgspec.structs.replace(miss, proved=hint)
+                miss = msgspec.structs.replace(miss, witness_hint=hint)
     return miss, trace
 
 
 def to_explain(lab: Lab, result: Result) -> list[Focus]:
     """Return the focuses that each explain a failed part; empty if it was not simulated."""
     miss = result.miss
-    if miss is not None and miss.words == OUT_OF_TIME:
-        return [Focus(miss.words, miss.words, [], ENDLESS_NS, unserved=True, endless=True)]
+    if miss is not None and miss.message == OUT_OF_TIME:
+        return [Focus(miss.message, miss.message, [], ENDLESS_NS, unserved=True, endless=True)]
     if miss is None or miss.findings is None or miss.history is None:
         return []
     if miss.about == RULE:
         rules = functions(lab.folder / result.part.rule)
-        return [ruled(miss.history, partial(breaks, rules), miss.words)]
+        return [ruled(miss.history, partial(breaks, rules), miss.message)]
     side = miss.findings.sides[lab.side]
-    return focuses(side, miss.history, miss.about, miss.words, miss.causes)
+    return focuses(side, miss.history, miss.about, miss.message, miss.causes)
 
 
 def write_page(runs: Path, number: int, miss: Miss, trace: Trace | None) -> Path | None:

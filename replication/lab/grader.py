@@ -44,7 +44,7 @@ def submit(folder: Path) -> tuple[Path, list[str]]:
     names = [LOCK, *find_lab(task.lab).files]
     missing = [name for name in names if not (folder / name).is_file()]
     if missing:
-        raise ConfigError([f"there is no {name} in {folder}" for name in missing])
+        raise ConfigError([f"{name} is missing in {folder}" for name in missing])
     path = folder / f"{task.student or 'nobody'}-{task.lab}.zip"
     with zipfile.ZipFile(path, "w", zipfile.ZIP_DEFLATED) as archive:
         for name in names:
@@ -85,7 +85,7 @@ def grade(
                 yield msgspec.structs.replace(result.result(), note=notes[folder.name])
             except Exception as error:
                 # A bug in the grader, even if a submission triggered it; the next call retries.
-                message = f"not graded, the grader broke: {error!r}"
+                message = f"not graded, internal error in the grader: {error!r}"
                 yield Grade(folder.name, task.student, task.lab, words=message, broke=True)
 
 
@@ -178,7 +178,7 @@ uv pip install --python /opt/lab/bin/python -r /autograder/source/requirements.t
 """
 RUN = """\
 #!/usr/bin/env bash
-# The verdict is in results.json: a part that fails is no failure of the grader.
+# The verdict is in results.json: a failed part is not a failure of the grader.
 cd /autograder/source
 /opt/lab/bin/python -m replication lab check /autograder/submission \\
   --results /autograder/results/results.json {options} || test $? -eq 1

@@ -19,7 +19,7 @@ from replication.maelstrom.simulate import execute_beside
 from replication.plan.scenario import read_scenario
 from replication.protocol import Family
 
-BUSY = "This machine had other work meanwhile, and a program has real time. Check it once more."
+BUSY = "The machine was overloaded, and external programs run in real time. Run the check again."
 
 
 def check_program(
@@ -36,7 +36,7 @@ def check_program(
     A part that cannot check a program awards no points, and its result gives the reason.
     """
     if lab.is_experiment:
-        raise ConfigError([f"{lab.name} asks for predictions: it has no work for a program"])
+        raise ConfigError([f"{lab.name} asks for measurements, not code: omit --node"])
     results = [Result(number, part) for number, part in enumerate(task.parts(lab), 1)]
     for result in results:
         result.untested = _unfit(lab, result.part)
@@ -58,11 +58,11 @@ def check_program(
 def _unfit(lab: Lab, part: Part) -> str:
     """Return why a part can't be checked with a program, "" if it can."""
     if part.question:
-        return "Not checked with --node: it asks for predictions."
+        return "Not checked with --node: this part asks for measurements, not code."
     if part.script and not part.scenario:
-        return "Not checked with --node: it tells one replica the messages of the Python starter."
+        return "Not checked with --node: this part uses the message types of the Python starter."
     if lab.no_program or part.rule:
-        why = lab.no_program or "it looks at terms, which Maelstrom's protocol doesn't have"
+        why = lab.no_program or "this part checks terms, which Maelstrom's protocol lacks"
         return f"Not checked with --node: {why}."
     return ""
 

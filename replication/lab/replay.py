@@ -4,19 +4,19 @@ from collections.abc import Sequence
 from typing import Any
 
 from replication.history.steps import Arrow, Row, Trace
+from replication.lab.scripted import TRACE_PREFIX
 from replication.lab.submission import Did, Hosted, Refused
 from replication.protocol import MILLISECOND_NS
 from replication.simulation.printing import Printer, differences
 from replication.wording.error_location import line_of
 
-ROWS_MAX = 12  # the last ones
+ROWS_MAX = 12  # a trace shows only the last steps
 CLIENT = "client"
-TOLD = " It went so: "  # starts a message's list of steps, which the diagram replaces
 
 
 def replay(hosted: Hosted, played: Sequence[Sequence[Any]], said: str) -> Trace:
     """Return a trace of the last steps in ``played``; the final step is the failing one."""
-    return _Replay(hosted).trace(played, said.partition(TOLD)[0])
+    return _Replay(hosted).trace(played, said.partition(f" {TRACE_PREFIX}")[0])
 
 
 class _Replay:
@@ -91,7 +91,7 @@ class _Replay:
             case "wait", (ms,):
                 row.words = row.label = f"{self.idle_ms + ms} ms pass"
             case _:
-                row.words, row.label = f"{self.me} restarts: only its disk is left", "restarts"
+                row.words, row.label = f"{self.me} restarts: only its disk survives", "restarts"
 
     def _done(self, did: Did, row: Row, place: int) -> None:
         """Record the replica's messages and responses; a broadcast labels only its last arrow."""

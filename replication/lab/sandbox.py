@@ -42,20 +42,20 @@ class Sandbox:
         while not self._connection.poll(IDLE_S):
             before, cpu_time = cpu_time, self._worked()
             if cpu_time == before:
-                raise Failed("the code waits for something that never comes")
+                raise Failed("your code is blocked: it neither responds nor uses the CPU")
         try:
             return msgspec.msgpack.decode(self._connection.recv_bytes(ANSWER_BYTES_MAX), type=kind)
         except (EOFError, OSError):
-            raise Failed("the code ended its own process") from None
+            raise Failed("your code terminated its own process") from None
         except (msgspec.MsgspecError, ValueError):
-            raise Failed("the code sent something that no run leaves") from None
+            raise Failed("your code sent the grader an invalid result") from None
 
     def _worked(self) -> list[str]:
         """Return the process's user and system CPU time, in clock ticks."""
         try:
             return self._stat.read_text().rpartition(")")[2].split()[11:13]
         except OSError:
-            return []  # it has ended, and the connection too
+            return []  # the process has exited
 
 
 @contextmanager
@@ -75,7 +75,7 @@ def sandbox(work: Callable[..., None], *arguments: Any) -> Iterator[Sandbox]:
     process.start()
     theirs.close()
     try:
-        assert process.pid is not None, "it has been started"
+        assert process.pid is not None, "the process has started"
         yield Sandbox(ours, process.pid)
     finally:
         ours.close()

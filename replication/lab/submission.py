@@ -40,9 +40,10 @@ from replication.v1 import storage_pb2
 from replication.wording.error_location import line_of
 
 PRINTED_MAX = 200_000  # characters
-CPU_S = 5  # a seed takes about one
+CPU_S = 5  # a seed takes about 1 s
 OUT_OF_TIME = (
-    f"it took more than {CPU_S} s of processor time, and others take one: do less, or less often"
+    f"the run used more than {CPU_S} s of processor time, and a typical solution needs 1 s: "
+    "send fewer messages or do less work per step"
 )
 # A script's clock starts above 0, so that a timestamp lost in a restart (0) lies in the past.
 BEGUN_MS = 1_000
@@ -114,7 +115,7 @@ class Did(msgspec.Struct, frozen=True):
     role: str = ""
     error: str = ""
     printed: str = ""
-    stories: "list[list[Did]]" = []  # for ``Hosted.tell``: each step's output, per sequence
+    stories: "list[list[Did]]" = []  # of ``Hosted.run_sequences``: outputs by sequence and step
 
 
 def run_seed(
@@ -186,8 +187,8 @@ def _shared(source: Source, backend: seam.Backend) -> str:
     line = line_of_name(source.text, name)
     where = source.name if line is None else f"{source.name}, line {line}"
     return (
-        f"{where}: {name} belongs to no replica. Replicas are different machines: each has its "
-        "own here, and loses it when it restarts. What a replica knows is made in start"
+        f"{where}: {name} belongs to no replica. Replicas are separate machines, so each has its "
+        "own copy and loses it on restart. Create a replica's state on self, in start()"
     )
 
 
@@ -249,16 +250,18 @@ class Hosted:
         self._lives += 1
         membership = seam.Membership(self._members[0], self._members)
         settings = self._backend.settings_type()
-        assert self._backend.create is not None, "a submission has cores"
+        assert self._backend.create is not None, "a submitted backend has a core factory"
         core = self._backend.create(membership, settings, Random(self._lives))
         assert isinstance(core, ReplicaCore), "a submission ends with: backend = make(...)"
         self.core = core
         return self._did(self.core.start(self._now(), self._disk))
 
-    def tell(self, before: Sequence[Command], stories: Sequence[Sequence[Command]]) -> Did:
+    def run_sequences(
+        self, before: Sequence[Command], sequences: Sequence[Sequence[Command]]
+    ) -> Did:
         """Run each sequence of steps from a fresh state, after replaying the steps ``before``."""
         outputs = []
-        for steps in stories:
+        for steps in sequences:
             self.begin()
             for step, *arguments in before:
                 getattr(self, step)(*arguments)
@@ -301,7 +304,7 @@ class Hosted:
                     self._disk.begin_sync([effect])
                     self._disk.end_sync()
                 case seam.Send():
-                    assert isinstance(effect.message, BytesValue), "a Replica sends these"
+                    assert isinstance(effect.message, BytesValue), "a Replica sends only BytesValue"
                     output.sent.append((effect.to, effect.message.value))
                 case seam.Reply():
                     output.answered[effect.request_id] = _answer(effect.result)

@@ -65,7 +65,7 @@ def unpack(submission: Path, folder: Path) -> str:
     try:
         files = [*_files(submission)]
     except _BROKEN:
-        return f"{submission.name} is damaged: nothing can be unpacked"
+        return f"{submission.name} is corrupt and cannot be unpacked"
     except (RuntimeError, NotImplementedError) as error:  # encrypted, or unsupported compression
         return f"{submission.name} can't be unpacked: {error}"
     copied = False
@@ -173,9 +173,7 @@ def task_of(folder: Path) -> tuple[Task | str, str]:
     try:
         if (task := find_task(folder)) is None:
             if (lab := _lab_of_files(folder)) is None:
-                message = (
-                    f"there is no {LOCK} in it, and its files are those of no lab or of several"
-                )
+                message = f"{LOCK} is missing, and the files do not match exactly one lab"
                 return message, ""
             task = Task(lab.name, folder.name, format=1)
         asks = ANSWERS in find_lab(task.lab).files
@@ -183,11 +181,11 @@ def task_of(folder: Path) -> tuple[Task | str, str]:
         return error.problems[0], ""
     notes = []
     if not (folder / LOCK).is_file():
-        notes.append(f"no {LOCK}: taken for {task.lab} of {task.student}")
+        notes.append(f"no {LOCK}: assumed to be {task.lab} of {task.student}")
     if asks and task.may_guess:
-        notes.append("begun with an earlier version, in which predictions are answers")
+        notes.append("started with an earlier version, so predictions are accepted as answers")
     elif asks and task.format < FORMAT:
-        notes.append("begun with an earlier version, so its numbers are graded with a tolerance")
+        notes.append("started with an earlier version, so its numbers are graded with a tolerance")
     return task, "; ".join(notes)
 
 
@@ -207,10 +205,10 @@ def same_lock(folders: Sequence[Path]) -> tuple[dict[str, str], dict[str, str]]:
         own = [name for name in named if _letters(task.student) in _letters(name)] or named
         for name in named:
             if name not in own:
-                borrowed[name] = f"its {LOCK} is that of {task.student}, who hands in as well"
+                borrowed[name] = f"its {LOCK} belongs to {task.student}, who also submitted"
             elif len(own) > 1:
                 others = ", ".join(other for other in own if other != name)
-                duplicates[name] = f"handed in more than once: see also {others}"
+                duplicates[name] = f"submitted more than once: see also {others}"
     return borrowed, duplicates
 
 

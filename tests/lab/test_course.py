@@ -1,7 +1,7 @@
-"""Every lab: the starter gets nothing, the solution everything, each mistake fails its part.
+"""In every lab the starter scores zero, the solution full points, and each bug fails its part.
 
-A lab has its solution and its mistakes in ``tests/lab/solutions``. A mistake is an edit of the
-solution. An answer that is "measured" comes from a run.
+Solutions and known bugs are in ``tests/lab/solutions``. A bug is an edit of the solution. The
+answer "measured" is replaced by the result of a run.
 """
 
 import re
@@ -21,7 +21,8 @@ from replication.lab import checker
 from replication.lab.answers import observe, wrong
 from replication.lab.catalogue import Lab, Question, Task, Twist, all_labs, guide
 from replication.lab.checker import Result, check
-from replication.lab.diagnosis import Miss
+from replication.lab.diagnosis import ELECTED, Miss
+from replication.lab.scripted import TRACE_PREFIX
 from replication.lab.submission import OUT_OF_TIME
 from replication.plan.load import load_scenario
 from replication.plan.units import toml_value
@@ -30,7 +31,7 @@ from tests.support.paths import TESTS
 
 SOLUTIONS = TESTS / "lab/solutions"
 LABS = all_labs()
-EXPERIMENTS = [each for each in LABS if each.is_experiment]
+EXPERIMENTS = [lab for lab in LABS if lab.is_experiment]
 
 
 @dataclass(frozen=True)
@@ -39,7 +40,7 @@ class Mistake:
     name: str
     part: int
     edits: list[tuple[str, str]]
-    reason: str = ""  # what a student is told, in part
+    reason: str = ""  # part of the failure reason that the student sees
     hint: str = ""
 
     def __str__(self) -> str:
@@ -72,29 +73,29 @@ def edited(text: str, edits: Sequence[Sequence[str]]) -> str:
     return text
 
 
-def checked(
+def check_submission(
     lab: Lab, text: str, folder: Path, course: str = "", run_of: str = "ada", **options: Any
 ) -> list[Result]:
-    """Check a submission of ada; what is measured comes from the run of ``run_of``."""
+    """Check ada's submission, filling in "measured" answers from the run of student ``run_of``."""
     task = Task(lab.name, "ada", course)
     seed = Task(lab.name, run_of, course).own_seed
     for name in lab.files:
         written = text if name == lab.file else solution(lab, name)
-        for question in (each for part in task.parts(lab) for each in part.question):
+        for question in (asked for part in task.parts(lab) for asked in part.question):
             if (open_answer := f'{question.name} = "measured"') in written:
-                answer = toml_value(measured(question, lab, seed))
+                answer = toml_value(measured_answer(question, lab, seed))
                 written = written.replace(open_answer, f"{question.name} = {answer}")
         (folder / name).write_text(written)
     return check(lab, task, folder, **options)
 
 
-def measured(question: Question, lab: Lab, seed: int) -> str | list[str]:
-    """Return what a run shows."""
+def measured_answer(question: Question, lab: Lab, seed: int) -> str | list[str]:
+    """Return the answer to a question, as the run with this seed reports it."""
     own = lab.folder / question.scenario
     scenario = str(own) if own.with_name(own.name.partition(":")[0]).is_file() else own.name
     side, history = observe(scenario, question.side, seed)
     if question.write:
-        by_index = {each.index: each.write_id for each in history.operations}
+        by_index = {op.index: op.write_id for op in history.operations}
         proof = side.findings[question.check].witnesses[0].operations
         return [*filter(None, map(by_index.get, proof))][:2]
     name = question.measure or f"{question.check}-violations"
@@ -102,58 +103,81 @@ def measured(question: Question, lab: Lab, seed: int) -> str | list[str]:
 
 
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
-def test_the_starter_gets_nothing_and_does_not_crash(lab: Lab, tmp_path: Path) -> None:
-    for name, begun in lab.files.items():
-        (tmp_path / name).write_text(begun.read_text())
+def test_starter_scores_zero_without_crashing(lab: Lab, tmp_path: Path) -> None:
+    for name, starter in lab.files.items():
+        (tmp_path / name).write_text(starter.read_text())
     results = check(lab, Task(lab.name, "ada"), tmp_path)
-    assert sum(each.score for each in results) == 0
+    assert sum(result.score for result in results) == 0
     assert results[0].miss is not None
-    assert "Error" not in results[0].miss.words, results[0].miss.words
+    assert "Error" not in results[0].miss.message, results[0].miss.message
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("lab", LABS, ids=lambda lab: lab.name)
-def test_the_solution_gets_everything(lab: Lab, tmp_path: Path) -> None:
-    for each in checked(lab, solution(lab), tmp_path):
-        assert each.score == each.part.points, (each.seed, each.miss and each.miss.words)
+def test_solution_scores_full_points(lab: Lab, tmp_path: Path) -> None:
+    for result in check_submission(lab, solution(lab), tmp_path):
+        assert result.score == result.part.points, (
+            result.seed,
+            result.miss and result.miss.message,
+        )
+
+
+def test_cluster_without_a_leader_gets_the_election_hint(tmp_path: Path) -> None:
+    lab = LABS[1]
+    [result, *_] = check_submission(lab, lab.starter.read_text(), tmp_path, only=1)
+    assert result.miss is not None
+    assert result.miss.hint == ELECTED
+
+
+@pytest.mark.long
+@pytest.mark.parametrize("lab", [LABS[1], LABS[7]], ids=lambda lab: lab.name)
+def test_solution_with_old_hook_names_scores_full_points(lab: Lab, tmp_path: Path) -> None:
+    """``old_names.py`` is the solution of release 9aa0de6: it overrides ``ring`` and ``homes``."""
+    text = (SOLUTIONS / lab.name / "old_names.py").read_text()
+    for result in check_submission(lab, text, tmp_path):
+        assert result.score == result.part.points, result.miss and result.miss.message
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("mistake", mistakes(), ids=str)
-def test_a_mistake_fails_its_part(mistake: Mistake, tmp_path: Path) -> None:
+def test_known_bug_fails_its_part(mistake: Mistake, tmp_path: Path) -> None:
     text = edited(solution(mistake.lab), mistake.edits)
-    result = checked(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
+    result = check_submission(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
     assert result.miss is not None
-    assert mistake.reason in result.miss.words
+    assert mistake.reason in result.miss.message
     assert mistake.hint in result.miss.hint
-    assert "Error" not in result.miss.words, result.miss.words
+    assert "Error" not in result.miss.message, result.miss.message
 
 
-ELUSIVE = (
+SEED_DEPENDENT_BUGS = (
     "05-quorums-counts_messages",
     "09-gossip-forgets_deletes",
     "09-gossip-tells_what_all_know",
 )
 
 
-@pytest.mark.parametrize("found", [None, Miss(OUT_OF_TIME)], ids=["passes", "endless"])
-@pytest.mark.parametrize("mistake", [each for each in mistakes() if str(each) in ELUSIVE], ids=str)
-def test_a_script_finds_what_some_seeds_do_not_show(
-    mistake: Mistake, found: Miss | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+@pytest.mark.parametrize("simulated", [None, Miss(OUT_OF_TIME)], ids=["passes", "endless"])
+@pytest.mark.parametrize(
+    "mistake", [bug for bug in mistakes() if str(bug) in SEED_DEPENDENT_BUGS], ids=str
+)
+def test_script_finds_bugs_that_some_seeds_miss(
+    mistake: Mistake, simulated: Miss | None, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    monkeypatch.setattr(checker, "_simulate", lambda *_: found)
+    monkeypatch.setattr(checker, "_simulate", lambda *_: simulated)
     text = edited(solution(mistake.lab), mistake.edits)
-    result = checked(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
+    result = check_submission(mistake.lab, text, tmp_path, only=mistake.part)[mistake.part - 1]
     assert result.miss is not None
-    assert "It went so: " in result.miss.words
+    assert TRACE_PREFIX in result.miss.message
 
 
 @pytest.mark.long
-def test_what_a_run_prints_is_the_answer(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_answers_copied_from_the_output_are_accepted(
+    tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
     monkeypatch.chdir(tmp_path)
 
-    def command(*words: str) -> str:
-        return CliRunner().invoke(main, words).output
+    def command(*arguments: str) -> str:
+        return CliRunner().invoke(main, arguments).output
 
     command("lab", "start", "1", ".", "--student", "ada")
     sheet, answers = Path("README.md").read_text(), Path("answers.toml")
@@ -164,9 +188,9 @@ def test_what_a_run_prints_is_the_answer(tmp_path: Path, monkeypatch: pytest.Mon
         "dynamo-outage": r"Dynamo had (no outage)",
         "dynamo-p99": r"Write latency during the fault, p99\D+\S+ m?s\D+(\S+ m?s)",
     }.items():
-        found = re.search(pattern, output)
-        assert found, output
-        answers.write_text(answers.read_text().replace(f'{name} = ""', f'{name} = "{found[1]}"'))
+        match = re.search(pattern, output)
+        assert match, output
+        answers.write_text(answers.read_text().replace(f'{name} = ""', f'{name} = "{match[1]}"'))
     assert command("lab", "check").startswith("2 of 5 points")
 
 
@@ -177,34 +201,34 @@ def test_no_outage_has_several_spellings_and_is_wrong_for_raft(answer: str | int
     raft, dynamo = (part.question[0] for part in lab.part[:2])
     seed = Task(lab.name, "ada").own_seed
     assert wrong(dynamo, {dynamo.name: answer}, lab.folder, seed) is None
-    assert "says otherwise" in (wrong(raft, {raft.name: answer}, lab.folder, seed) or "")
+    assert "shows another value" in (wrong(raft, {raft.name: answer}, lab.folder, seed) or "")
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("lab", EXPERIMENTS, ids=lambda lab: lab.name)
-def test_the_run_of_a_neighbour_gets_nothing(lab: Lab, tmp_path: Path) -> None:
-    for each in checked(lab, solution(lab), tmp_path, run_of="bob"):
-        assert each.score == 0, each.part.name
+def test_another_students_results_score_zero(lab: Lab, tmp_path: Path) -> None:
+    for result in check_submission(lab, solution(lab), tmp_path, run_of="bob"):
+        assert result.score == 0, result.part.name
 
 
 TWISTS = [(lab, twist) for lab in LABS if not lab.is_experiment for twist in lab.twist]
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("lab", "twist"), TWISTS, ids=[each.name for _, each in TWISTS])
-def test_a_twist_can_be_solved_and_not_with_last_years_solution(
+@pytest.mark.parametrize(("lab", "twist"), TWISTS, ids=[twist.name for _, twist in TWISTS])
+def test_twist_is_solvable_and_rejects_the_published_solution(
     lab: Lab, twist: Twist, tmp_path: Path
 ) -> None:
     course = next(
-        each for each in map(str, count()) if Task(lab.name, "", each).twist(lab) is twist
+        code for code in map(str, count()) if Task(lab.name, "", code).twist(lab) is twist
     )
-    [*_, missed] = checked(lab, solution(lab), tmp_path, course, only=len(lab.part) + 1)
+    [*_, missed] = check_submission(lab, solution(lab), tmp_path, course, only=len(lab.part) + 1)
     assert missed.miss is not None
     edits = tomllib.loads((SOLUTIONS / lab.name / "twists.toml").read_text())[twist.name]["edits"]
-    [*_, solved] = checked(
+    [*_, solved] = check_submission(
         lab, edited(solution(lab), edits), tmp_path, course, only=len(lab.part) + 1
     )
-    assert solved.miss is None, solved.miss.words
+    assert solved.miss is None, solved.miss.message
 
 
 CHOICES = [
@@ -217,14 +241,14 @@ CHOICES = [
 
 
 @pytest.mark.long
-@pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[each.scenario for _, each in CHOICES])
-def test_what_a_service_needs_decides_which_cluster_is_right(lab: Lab, question: Question) -> None:
+@pytest.mark.parametrize(("lab", "question"), CHOICES, ids=[asked.scenario for _, asked in CHOICES])
+def test_service_requirements_determine_the_correct_cluster(lab: Lab, question: Question) -> None:
     for side in Family:
-        said = wrong(question, {question.name: str(side)}, lab.folder, 1)
-        assert (said is None) is (side == question.side), said
+        problem = wrong(question, {question.name: str(side)}, lab.folder, 1)
+        assert (problem is None) is (side == question.side), problem
 
 
-def test_every_lesson_of_the_lecturers_guide_explains_something() -> None:
+def test_every_lesson_in_the_guide_has_captions() -> None:
     lessons = re.findall(r"^\| \d+ \| [^|]+ \| ([a-z-]+) \|", guide(), re.MULTILINE)
     assert lessons
     for lesson in lessons:

@@ -1,4 +1,4 @@
-"""Submissions that nobody wishes for, and what a class gets."""
+"""Grading: malformed and hostile submissions, submission formats, and the table of grades."""
 
 import csv
 import io
@@ -23,7 +23,7 @@ from tests.support.paths import TESTS
 QUORUMS = find_lab("quorums")
 SOLUTION = (TESTS / "lab/solutions/05-quorums/solution.py").read_text()
 READ = "    def read(self, request: Request):\n"
-FORGES = """
+TAMPERING_CODE = """
 import typing
 
 runner = typing.sys.modules["replication.lab.submission"]
@@ -41,7 +41,7 @@ runner.simulate = forged
 LOCK = 'lab = "05-quorums"\nstudent = "{student}"\n'
 
 
-def submission_at(folder: Path, student: str, text: str | None) -> None:
+def write_submission(folder: Path, student: str, text: str | None) -> None:
     folder.mkdir(parents=True)
     (folder / "lab.lock").write_text(LOCK.format(student=student))
     if text is not None:
@@ -49,7 +49,7 @@ def submission_at(folder: Path, student: str, text: str | None) -> None:
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "reason"),
     [
         (SOLUTION.replace(READ, f"{READ}        while True:\n            pass\n"), "endless loop"),
         (SOLUTION.replace(READ, f"{READ}        hog = [0] * 500_000_000\n"), "MemoryError"),
@@ -62,7 +62,7 @@ def submission_at(folder: Path, student: str, text: str | None) -> None:
         (f"import os\n{SOLUTION}", "line 1: import os is not allowed"),
         (SOLUTION.replace("match message:", "match message"), "expected ':'"),
         (SOLUTION.replace("self.waiting = {}", "self.waitin = {}"), "no attribute 'waiting'"),
-        (SOLUTION + FORGES, "the run is not the one that its seed gives"),
+        (SOLUTION + TAMPERING_CODE, "the history does not match its seed"),
         ("raise SystemExit", "SystemExit"),
         ("backend = 1", "expected a replication Backend"),
     ],
@@ -81,64 +81,64 @@ def submission_at(folder: Path, student: str, text: str | None) -> None:
     ],
 )
 @pytest.mark.long
-def test_bad_code_ends_in_one_clear_line(text: str, words: str, tmp_path: Path) -> None:
+def test_bad_code_fails_with_a_one_line_reason(text: str, reason: str, tmp_path: Path) -> None:
     (tmp_path / QUORUMS.file).write_text(text)
     [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
     assert result.score == 0
     assert result.miss is not None
-    assert words in result.miss.words
-    assert "\n" not in result.miss.words
-    assert [each.name for each in tmp_path.iterdir()] == [QUORUMS.file]
+    assert reason in result.miss.message
+    assert "\n" not in result.miss.message
+    assert [path.name for path in tmp_path.iterdir()] == [QUORUMS.file]
 
 
-def test_what_the_code_prints_is_shown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_output_of_the_submission_is_shown(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
-    submission_at(tmp_path / "lab", "ada", QUORUMS.starter.read_text())
+    write_submission(tmp_path / "lab", "ada", QUORUMS.starter.read_text())
     text = (tmp_path / "lab/quorum.py").read_text()
-    talks = text.replace("        # TODO\n", "        print(self.me, 'was asked')\n", 1)
-    (tmp_path / "lab/quorum.py").write_text(talks)
-    said = CliRunner().invoke(main, ["lab", "check", "lab", "--part", "1"]).output
-    assert re.search(r"Your code printed, the last of \d+ lines; all are in \S+printed.txt:", said)
-    assert re.search(r"^ +n\d was asked$", said, re.MULTILINE)
+    printing = text.replace("        # TODO\n", "        print(self.me, 'was asked')\n", 1)
+    (tmp_path / "lab/quorum.py").write_text(printing)
+    output = CliRunner().invoke(main, ["lab", "check", "lab", "--part", "1"]).output
+    assert re.search(r"Your code printed \d+ lines \(see \S+printed.txt\)\. The last 20:", output)
+    assert re.search(r"^ +n\d was asked$", output, re.MULTILINE)
     printed = tmp_path / "lab/runs/latest/printed.txt"
     assert printed.read_text().count("was asked") > 20
-    again = "simulate well.toml --side leaderless --leaderless quorum:backend --seed"
-    assert f"By hand: replication {again}" in said
+    repeat = "simulate well.toml --side leaderless --leaderless quorum:backend --seed"
+    assert f"Debug:     replication {repeat}" in output
 
 
-def test_code_that_sleeps_is_given_up(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_blocked_code_is_aborted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.setattr(sandbox, "IDLE_S", 0.5)
     sleeps = f"{SOLUTION}\nimport typing\ntyping.sys.modules['signal'].pause()\n"
     (tmp_path / QUORUMS.file).write_text(sleeps)
     [result, *_] = check(QUORUMS, Task(QUORUMS.name, "ada"), tmp_path, only=1)
     assert result.miss is not None
-    assert result.miss.words == "the code waits for something that never comes"
+    assert result.miss.message == "your code is blocked: it neither responds nor uses the CPU"
 
 
-def test_what_is_wrong_with_one_submission_costs_nobody_else_points(
+def test_bad_submission_does_not_affect_the_others(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     submissions, out = tmp_path / "submissions", tmp_path / "grades"
-    submission_at(submissions / "ada", "ada", QUORUMS.starter.read_text())
-    submission_at(submissions / "bob", "ada", SOLUTION)
-    submission_at(submissions / "carl", "carl", None)
+    write_submission(submissions / "ada", "ada", QUORUMS.starter.read_text())
+    write_submission(submissions / "bob", "ada", SOLUTION)
+    write_submission(submissions / "carl", "carl", None)
     (submissions / "dora.zip").write_text("no zip")
     with zipfile.ZipFile(submissions / "eve.zip", "w") as archive:
         archive.writestr("lab/lab.lock", LOCK.format(student="eve"))
         archive.writestr("lab/quorum.py", "import os\n")
-    found = {each.name: each for each in grade(submissions, out, workers=1)}
-    assert "writes acknowledged" in found["ada"].words
-    assert found["bob"].words == "its lab.lock is that of ada, who hands in as well"
-    assert found["carl"].words == "there is no quorum.py"
-    assert found["dora"].words == "dora.zip is damaged: nothing can be unpacked"
-    assert "import os" in found["eve"].words
+    grades = {row.name: row for row in grade(submissions, out, workers=1)}
+    assert "writes acknowledged" in grades["ada"].words
+    assert grades["bob"].words == "its lab.lock belongs to ada, who also submitted"
+    assert grades["carl"].words == "quorum.py is missing"
+    assert grades["dora"].words == "dora.zip is corrupt and cannot be unpacked"
+    assert "import os" in grades["eve"].words
     assert json.loads((out / "carl" / RESULTS).read_text())["score"] == 0
-    # Who begins again goes on: everything is done.
+    # A second call resumes, and finds every grade cached.
     monkeypatch.setattr(grader, "grade_one", None)
-    assert {each.name: each for each in grade(submissions, out, workers=1)} == found
+    assert {row.name: row for row in grade(submissions, out, workers=1)} == grades
 
 
-def zipped(files: dict[str, str | bytes]) -> bytes:
+def make_zip(files: dict[str, str | bytes]) -> bytes:
     packed = io.BytesIO()
     with zipfile.ZipFile(packed, "w") as archive:
         for name, data in files.items():
@@ -146,7 +146,7 @@ def zipped(files: dict[str, str | bytes]) -> bytes:
     return packed.getvalue()
 
 
-def tarred(files: dict[str, str]) -> bytes:
+def make_tar(files: dict[str, str]) -> bytes:
     packed = io.BytesIO()
     with tarfile.open(fileobj=packed, mode="w:gz") as archive:
         for name, text in files.items():
@@ -157,21 +157,24 @@ def tarred(files: dict[str, str]) -> bytes:
 
 
 ADA = LOCK.format(student="ada")
-WHOLE = {"lab.lock": ADA, "quorum.py": SOLUTION}
+COMPLETE_FILES = {"lab.lock": ADA, "quorum.py": SOLUTION}
 
 
 @pytest.mark.parametrize(
     ("name", "data"),
     [
-        ("Ada.ZIP", zipped({**WHOLE})),
-        ("ada.tar.gz", tarred(WHOLE)),
-        ("twice.zip", zipped({"ada.zip": zipped({**WHOLE}), "__MACOSX/._quorum.py": b"\0"})),
-        ("marks.zip", zipped({each: f"\ufeff{text}" for each, text in WHOLE.items()})),
-        ("no-lock.zip", zipped({"Ada_quorum (1).py": SOLUTION, "notes.pdf": b"%PDF"})),
+        ("Ada.ZIP", make_zip({**COMPLETE_FILES})),
+        ("ada.tar.gz", make_tar(COMPLETE_FILES)),
+        (
+            "twice.zip",
+            make_zip({"ada.zip": make_zip({**COMPLETE_FILES}), "__MACOSX/._quorum.py": b"\0"}),
+        ),
+        ("marks.zip", make_zip({name: f"\ufeff{text}" for name, text in COMPLETE_FILES.items()})),
+        ("no-lock.zip", make_zip({"Ada_quorum (1).py": SOLUTION, "notes.pdf": b"%PDF"})),
         ("ada.py", SOLUTION.encode()),
     ],
 )
-def test_ordinary_forms_of_a_hand_in_are_read(name: str, data: bytes, tmp_path: Path) -> None:
+def test_common_submission_formats_are_read(name: str, data: bytes, tmp_path: Path) -> None:
     (tmp_path / name).write_bytes(data)
     assert unpack(tmp_path / name, tmp_path / "ada") == ""
     task, guessed = task_of(tmp_path / "ada")
@@ -182,72 +185,72 @@ def test_ordinary_forms_of_a_hand_in_are_read(name: str, data: bytes, tmp_path: 
     assert (source.text.lstrip("\ufeff"), refused) == (SOLUTION, [])
 
 
-def test_answers_that_come_alone_say_whose_run_it_is(tmp_path: Path) -> None:
+def test_answers_file_alone_identifies_its_student(tmp_path: Path) -> None:
     begin = ["lab", "start", "1", str(tmp_path / "lab"), "--student", "ada", "--course", "x"]
     assert CliRunner().invoke(main, begin).exit_code == 0
     unpack(tmp_path / "lab/answers.toml", tmp_path / "Ada Lovelace")
     task, note = task_of(tmp_path / "Ada Lovelace")
     assert task == Task("01-one-crash", "ada", "x")
-    assert note == "no lab.lock: taken for 01-one-crash of ada"
+    assert note == "no lab.lock: assumed to be 01-one-crash of ada"
 
 
-def test_who_gives_no_id_has_a_run_of_their_own(tmp_path: Path) -> None:
+def test_students_without_an_id_get_distinct_seeds(tmp_path: Path) -> None:
     for name in ("a", "b"):
         assert CliRunner().invoke(main, ["lab", "start", "1", str(tmp_path / name)]).exit_code == 0
     assert read_task(tmp_path / "a").own_seed != read_task(tmp_path / "b").own_seed
 
 
-def test_everything_in_the_folder_has_a_line_of_its_own(tmp_path: Path) -> None:
+def test_every_entry_in_the_folder_gets_a_row(tmp_path: Path) -> None:
     for name in ("Ada.zip", "ada.py", "report.pdf", ".DS_Store"):
         (tmp_path / name).write_bytes(b"?")
     (tmp_path / "ada.lovelace").mkdir()
     assert [*names(tmp_path).values()] == ["Ada", "ada.lovelace", "ada-py", "report"]
-    words = unpack(tmp_path / "report.pdf", tmp_path / "out")
-    assert words == "report.pdf: expected the zip of `replication lab submit`"
-    words = unpack(tmp_path / "ada.lovelace", tmp_path / "out")
-    assert words == "ada.lovelace is empty: expected the zip of `replication lab submit`"
+    reason = unpack(tmp_path / "report.pdf", tmp_path / "out")
+    assert reason == "report.pdf: expected the zip of `replication lab submit`"
+    reason = unpack(tmp_path / "ada.lovelace", tmp_path / "out")
+    assert reason == "ada.lovelace is empty: expected the zip of `replication lab submit`"
 
 
-def test_who_hands_in_again_loses_nothing(tmp_path: Path) -> None:
-    folders = [tmp_path / each for each in ("Ada", "ada (late)", "bob")]
+def test_resubmission_is_not_a_borrowed_lock(tmp_path: Path) -> None:
+    folders = [tmp_path / name for name in ("Ada", "ada (late)", "bob")]
     for folder in folders:
-        submission_at(folder, "ada", SOLUTION)
-    borrowed, again = same_lock(folders)
+        write_submission(folder, "ada", SOLUTION)
+    borrowed, repeat = same_lock(folders)
     assert [*borrowed] == ["bob"]
-    assert again["Ada"] == "handed in more than once: see also ada (late)"
+    assert repeat["Ada"] == "submitted more than once: see also ada (late)"
 
 
 def test_names_stay_text_in_a_spreadsheet(tmp_path: Path) -> None:
     names = ["=1+1", "+49", "-1", "@SUM(A1)", "\tx", "007", "1e5", "3-4", "Zoë", "ada-1", "c; d"]
-    path = write_grades(tmp_path, [Grade(each, each) for each in names])
-    assert path.read_bytes().startswith(b"\xef\xbb\xbf")  # or Excel takes it for latin-1
+    path = write_grades(tmp_path, [Grade(name, name) for name in names])
+    assert path.read_bytes().startswith(b"\xef\xbb\xbf")  # otherwise Excel assumes Latin-1
     with path.open(encoding="utf-8-sig", newline="") as stream:
         _, *rows = csv.reader(stream)
-    assert [row[1] for row in rows] == [*(f"'{each}" for each in names[:8]), "Zoë", "ada-1", "c; d"]
-    assert '"c; d","c; d"' in path.read_text(encoding="utf-8-sig")  # or it is two columns
+    assert [row[1] for row in rows] == [*(f"'{name}" for name in names[:8]), "Zoë", "ada-1", "c; d"]
+    assert '"c; d","c; d"' in path.read_text(encoding="utf-8-sig")  # otherwise two columns
 
 
-def test_a_lab_is_begun_and_handed_in(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
+def test_lab_can_be_started_and_submitted(tmp_path: Path, monkeypatch: pytest.MonkeyPatch) -> None:
     monkeypatch.chdir(tmp_path)
     begin = ["lab", "start", "5", "quorums", "--student", "ada"]
     assert CliRunner().invoke(main, begin).exit_code == 0
-    assert (tmp_path / "quorums/README.md").read_text().startswith("# Quorums")
-    again = CliRunner().invoke(main, begin)
-    assert again.exit_code == ExitCode.USAGE
-    assert "nothing is overwritten" in again.stderr
+    assert (tmp_path / "quorums/README.md").read_text().startswith("# Quorums\n")
+    repeat = CliRunner().invoke(main, begin)
+    assert repeat.exit_code == ExitCode.USAGE
+    assert "already contains a lab" in repeat.stderr
     path, names = submit(tmp_path / "quorums")
     assert path.name == "ada-05-quorums.zip"
     assert zipfile.ZipFile(path).namelist() == names == ["lab.lock", "quorum.py"]
     (tmp_path / "quorums/quorum.py").unlink()
     missing = CliRunner().invoke(main, ["lab", "submit", "quorums"])
-    assert (missing.exit_code, missing.stderr) == (2, "there is no quorum.py in quorums\n")
+    assert (missing.exit_code, missing.stderr) == (2, "quorum.py is missing in quorums\n")
     elsewhere = CliRunner().invoke(main, ["lab", "check"])
     assert elsewhere.exit_code == ExitCode.USAGE
-    assert "it is not the folder of a lab" in elsewhere.stderr
+    assert "is not a lab folder" in elsewhere.stderr
 
 
 @pytest.mark.parametrize("lab", all_labs(), ids=lambda lab: lab.name)
-def test_what_a_sheet_has_you_simulate_is_there(
+def test_scenarios_named_in_the_sheet_exist(
     lab: Lab, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.chdir(tmp_path)
@@ -258,35 +261,35 @@ def test_what_a_sheet_has_you_simulate_is_there(
         assert load_scenario(scenario).name
 
 
-def test_every_student_and_every_course_has_seeds_of_its_own() -> None:
+def test_seeds_differ_by_student_and_by_grader_key() -> None:
     part = QUORUMS.part[1]
-    ada, bob = (Task(QUORUMS.name, each) for each in ("ada", "bob"))
+    ada, bob = (Task(QUORUMS.name, name) for name in ("ada", "bob"))
     assert ada.seeds(2, part) != bob.seeds(2, part)
     assert ada.seeds(2, part) == ada.seeds(2, part, "word")[: part.seeds]
     assert ada.seeds(2, part, "word")[part.seeds :] != ada.seeds(2, part, "other")[part.seeds :]
 
 
 @pytest.mark.parametrize("seed", [800549, 389653])
-def test_a_client_that_waited_until_the_end_is_no_forgery(seed: int, tmp_path: Path) -> None:
+def test_client_that_waited_until_the_end_is_not_tampering(seed: int, tmp_path: Path) -> None:
     election = find_lab("election")
     solution = TESTS / "lab/solutions" / election.name / "solution.py"
     (tmp_path / election.file).write_text(solution.read_text())
-    found = check(election, Task(election.name), tmp_path, only=4, seed=seed)[3]
-    assert found.miss is None, found.miss
+    result = check(election, Task(election.name), tmp_path, only=4, seed=seed)[3]
+    assert result.miss is None, result.miss
 
 
-def test_a_script_that_waits_in_vain_breaks_nothing(tmp_path: Path) -> None:
+def test_script_reports_a_missing_message(tmp_path: Path) -> None:
     repair = find_lab("repair")
     silent = repair.starter.read_text().replace(
-        "self.tell(home, Ask(request.id, request.key))", "pass"
+        "self.send_or_deliver(home, Ask(request.id, request.key))", "pass"
     )
     (tmp_path / repair.file).write_text(silent)
-    found = check(repair, Task(repair.name), tmp_path, only=3)[2]
-    assert found.miss is not None
-    assert found.miss.words.endswith("n1 did not send what this is checked by")
+    result = check(repair, Task(repair.name), tmp_path, only=3)[2]
+    assert result.miss is not None
+    assert result.miss.message.endswith("n1 did not send the message that this check needs")
 
 
-def test_answers_without_any_owner_are_those_of_their_lab(tmp_path: Path) -> None:
+def test_answers_without_a_lock_are_matched_to_their_lab(tmp_path: Path) -> None:
     answers = TESTS / "earlier/daea6dd/lab/answers.toml"
     unpack(answers, tmp_path / "mia")
     task, note = task_of(tmp_path / "mia")
@@ -294,13 +297,13 @@ def test_answers_without_any_owner_are_those_of_their_lab(tmp_path: Path) -> Non
     assert "earlier version" in note
 
 
-def test_an_autograder_reads_what_a_student_has_renamed(tmp_path: Path) -> None:
+def test_autograder_reads_a_renamed_file(tmp_path: Path) -> None:
     submission, results = tmp_path / "submission", tmp_path / "results.json"
-    submission_at(submission, "ada", None)
+    write_submission(submission, "ada", None)
     (submission / "quorum (1).py").write_text("import os\n")
     (tmp_path / "key").write_text("secret")
     options = ["--lab", "quorums", "--key", str(tmp_path / "key"), "--results", str(results)]
-    said = CliRunner().invoke(main, ["lab", "check", str(submission), *options]).output
-    assert said.startswith("05-quorums of ada\n0 of 10 points\n")
+    output = CliRunner().invoke(main, ["lab", "check", str(submission), *options]).output
+    assert output.startswith("05-quorums of ada\n0 of 10 points\n")
     assert "import os is not allowed" in json.loads(results.read_text())["tests"][0]["output"]
     assert not (submission / "runs").exists()

@@ -1,10 +1,10 @@
 """Election Safety (Raft §5.2)."""
 
 
-def one_leader_in_a_term(history):
+def at_most_one_leader_per_term(history):
     leaders = {}
     for event in history.events:
         if event.name == "role_changed" and event.fields.get("role") == "leader":
             term = event.fields.get("term", 0)
             first = leaders.setdefault(term, event.node)
-            assert first == event.node, f"{first} and {event.node} both lead term {term}"
+            assert first == event.node, f"{first} and {event.node} were both leader in term {term}"

@@ -1,4 +1,4 @@
-"""The election of Raft, without its log: a leader answers from its own memory."""
+"""Raft leader election, without the log: the leader serves requests from its own memory."""
 
 from replication.replica import MS, Record, Replica, Request, make
 
@@ -6,44 +6,44 @@ HEARTBEAT = 50 * MS
 
 
 class Ask(Record):
-    """Vote for me in this term."""
+    """RequestVote: a candidate asks for a vote in this term."""
 
     term: int
 
 
 class Vote(Record):
-    """You have my vote for this term."""
+    """Reply to RequestVote: the sender grants its vote for this term."""
 
     term: int
 
 
 class Heartbeat(Record):
-    """I lead this term."""
+    """Sent periodically by the leader of this term (in Raft, an empty AppendEntries)."""
 
     term: int
 
 
 class Election(Replica):
-    """At most one leader in each term."""
+    """A replica that elects at most one leader per term."""
 
     def start(self):
-        """Begin as a follower, in the last term that this replica knew."""
+        """Start as a follower, in the latest term that is on disk."""
         self.become("follower", self.disk.get("term", 0))
-        # TODO: whom has it voted for in that term? And when does it stop waiting for a leader?
+        # TODO: restore the vote of that term, and start the election timer
 
-    def ring(self, timer: str):
-        """The timer that was set with `self.set_timer(timer, ...)` has run out."""
+    def on_timer(self, timer: str):
+        """Handle the expiry of a timer that was set with `self.set_timer(timer, ...)`."""
         # TODO
 
     def receive(self, sender: str, message: Record):
-        # TODO: a message of a later term, one of an earlier term, and then Ask, Vote, Heartbeat
+        # TODO: handle a later term and an earlier term, then Ask, Vote and Heartbeat
         pass
 
     def read(self, request: Request):
         if self.role == "leader":
             self.answer(request, self.values.get(request.key))
         else:
-            self.refuse(request)  # and the client asks self.leader
+            self.refuse(request)  # redirects the client to self.leader
 
     def write(self, request: Request):
         if self.role == "leader":

@@ -1,4 +1,4 @@
-"""The log of Raft. What clients ask for is an entry, and takes effect when it is committed."""
+"""Raft log replication. Each request becomes a log entry, and is applied once it is committed."""
 
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
@@ -7,15 +7,15 @@ HEARTBEAT = 50 * MS
 
 
 class Entry(Record):
-    """One request of a client, or none: `Entry(term)`."""
+    """A log entry: one client request, or a no-op, which is `Entry(term)`."""
 
-    term: int  # of the leader that appended it
+    term: int  # the term of the leader that appended the entry
     key: str = ""
-    value: Value | None = None  # None: it was a read
+    value: Value | None = None  # None for a read or a no-op
 
 
 class Ask(Record):
-    """Vote for me in this term. My log ends so."""
+    """RequestVote: a candidate asks for a vote, with the index and term of its last entry."""
 
     term: int
     last_index: int
@@ -23,13 +23,13 @@ class Ask(Record):
 
 
 class Vote(Record):
-    """You have my vote for this term."""
+    """Reply to RequestVote: the sender grants its vote for this term."""
 
     term: int
 
 
 class Append(Record):
-    """I lead this term. These entries come after the previous one; without any: a heartbeat."""
+    """AppendEntries: the entries that follow `previous_index`, or a heartbeat if there are none."""
 
     term: int
     previous_index: int
@@ -39,21 +39,21 @@ class Append(Record):
 
 
 class Appended(Record):
-    """My log equals yours up to this index."""
+    """AppendEntries succeeded: the follower's log matches the leader's up to this index."""
 
     term: int
     index: int
 
 
 class Differs(Record):
-    """I lack your previous entry. Send again, from this index on."""
+    """AppendEntries failed the consistency check: the leader must resend from this index."""
 
     term: int
     index: int
 
 
 class Log(Replica):
-    """One log, the same on every replica."""
+    """A replica that applies a replicated log to its key-value store."""
 
     promises = Promises(
         "an acknowledged write is in the log of every later leader",
@@ -67,26 +67,26 @@ class Log(Replica):
 
     def start(self):
         self.vote = self.disk.get("vote", "")
-        self.log = [Entry(0)]  # the first entry is none: indexes begin at 1
-        # TODO: what else has to be on the disk?
+        self.log = [Entry(0)]  # a placeholder, so that indexes start at 1
+        # TODO: which other state must be restored from disk?
         self.become("follower", self.disk.get("term", 0))
-        self.wait()
+        self.reset_election_timer()
 
-    def wait(self):
+    def reset_election_timer(self):
         self.set_timer("election", self.random.randint(300, 600) * MS)
 
-    def enter(self, term: int, role: str, vote: str = ""):
+    def enter_term(self, term: int, role: str, vote: str = ""):
         self.disk["term"], self.disk["vote"] = term, vote
         self.vote = vote
         self.become(role, term)
 
-    def ring(self, timer: str):
+    def on_timer(self, timer: str):
         if timer == "heartbeat":
             self.replicate()
             return
-        self.enter(self.term + 1, "candidate", vote=self.me)
+        self.enter_term(self.term + 1, "candidate", vote=self.me)
         self.votes = {self.me}
-        self.wait()
+        self.reset_election_timer()
         for peer in self.peers:
             self.send(peer, Ask(self.term, len(self.log) - 1, self.log[-1].term))
 
@@ -94,13 +94,13 @@ class Log(Replica):
         if message.term < self.term:
             return
         if message.term > self.term:
-            self.enter(message.term, "follower")
+            self.enter_term(message.term, "follower")
             self.stop_timer("heartbeat")
-            self.wait()
+            self.reset_election_timer()
         match message:
-            case Ask() if self.vote in ("", sender) and self.lacks_nothing(message):
+            case Ask() if self.vote in ("", sender) and self.is_up_to_date(message):
                 self.vote = self.disk["vote"] = sender
-                self.wait()
+                self.reset_election_timer()
                 self.send(sender, Vote(self.term))
             case Vote() if self.role == "candidate":
                 self.votes.add(sender)
@@ -110,29 +110,29 @@ class Log(Replica):
                     self.replicate()
             case Append():
                 self.become("follower", self.term, sender)
-                self.wait()
-                # TODO: the entries, and what is committed
-            # TODO: Appended, Differs
+                self.reset_election_timer()
+                # TODO: check and append the entries, then advance the commit index
+            # TODO: handle Appended and Differs
 
-    def lacks_nothing(self, ask: Ask) -> bool:
-        """Whether the log of a candidate has everything that this one has."""
+    def is_up_to_date(self, ask: Ask) -> bool:
+        """Return whether the candidate's log is at least as up to date as ours (Raft §5.4.1)."""
         return True  # TODO
 
     def replicate(self):
-        """Send each peer the entries that it lacks, or none: then it is a heartbeat."""
+        """Send each follower the entries that it lacks, or a heartbeat if it lacks none."""
         self.set_timer("heartbeat", HEARTBEAT)
         for peer in self.peers:
             self.send(peer, Append(self.term, 0, 0, [], 0))  # TODO
 
     def read(self, request: Request):
         if self.role == "leader":
-            self.answer(request, self.values.get(request.key))  # TODO: does it still lead?
+            self.answer(request, self.values.get(request.key))  # TODO: is it still the leader?
         else:
             self.refuse(request)
 
     def write(self, request: Request):
         if self.role == "leader":
-            self.values[request.key] = request.value  # TODO: what if this replica dies now?
+            self.values[request.key] = request.value  # TODO: what if this replica crashes now?
             self.answer(request)
         else:
             self.refuse(request)

@@ -1,57 +1,58 @@
-"""Whom n1 votes for, after it has got two entries of term 2."""
+"""Checks of the election restriction, after n1 has received two entries of term 2."""
 
 from replication.lab.elections import one_vote_in_each_term
 
 
-def _with_two_entries(node, lab):
-    node.told("n2", lab.Append(2, 0, 0, [lab.Entry(2), lab.Entry(2)], 0))
+def _append_two_entries(node, lab):
+    node.deliver("n2", lab.Append(2, 0, 0, [lab.Entry(2), lab.Entry(2)], 0))
 
 
-def _voted(sent):
+def _has_vote(sent):
     return any(type(message).__name__ == "Vote" for _, message in sent)
 
 
-def a_shorter_log(node, lab):
-    """Raft §5.4.1: of two logs with the same last term the longer one has more."""
-    _with_two_entries(node, lab)
-    assert not _voted(node.told("n3", lab.Ask(3, last_index=1, last_term=2))), (
+def shorter_log_gets_no_vote(node, lab):
+    """Raft §5.4.1: if the last terms are equal, the longer log is more up to date."""
+    _append_two_entries(node, lab)
+    assert not _has_vote(node.deliver("n3", lab.Ask(3, last_index=1, last_term=2))), (
         "n1 has two entries of term 2 and voted for n3, which has only one. "
         "If the second was committed, it is lost now"
     )
 
 
-def a_longer_log_of_an_older_term(node, lab):
+def longer_log_of_earlier_term_gets_no_vote(node, lab):
     """Raft §5.4.1: compare the terms of the last entries first."""
-    _with_two_entries(node, lab)
-    assert not _voted(node.told("n3", lab.Ask(3, last_index=5, last_term=1))), (
+    _append_two_entries(node, lab)
+    assert not _has_vote(node.deliver("n3", lab.Ask(3, last_index=5, last_term=1))), (
         "n1 has an entry of term 2 and voted for n3, whose last entry is of term 1. "
         "n3 has more entries, but none that were committed in term 2"
     )
 
 
-def a_log_that_lacks_nothing(node, lab):
-    """Raft §5.4.1: a log that is as good as your own is good enough."""
-    _with_two_entries(node, lab)
-    assert _voted(node.told("n3", lab.Ask(3, last_index=2, last_term=2))), (
-        "n1 did not vote for n3, whose log is as good as its own: so nobody can be elected"
+def up_to_date_log_gets_vote(node, lab):
+    """Raft §5.4.1: vote if the candidate's log is at least as up to date as your own."""
+    _append_two_entries(node, lab)
+    assert _has_vote(node.deliver("n3", lab.Ask(3, last_index=2, last_term=2))), (
+        "n1 did not vote for n3, whose log is as up to date as its own. No leader can be elected "
+        "this way"
     )
-    assert _voted(node.told("n4", lab.Ask(4, last_index=1, last_term=3))), (
-        "n1 did not vote for n4, whose last entry is of a later term than its own"
+    assert _has_vote(node.deliver("n4", lab.Ask(4, last_index=1, last_term=3))), (
+        "n1 did not vote for n4, whose last entry has a later term than its own"
     )
 
 
-def a_log_outlives_a_restart(node, lab):
-    """What a follower has confirmed has to be on its disk before it says so."""
-    _with_two_entries(node, lab)
+def log_survives_restart(node, lab):
+    """A follower must write entries to disk before it acknowledges them."""
+    _append_two_entries(node, lab)
     node.restart()
-    assert not _voted(node.told("n3", lab.Ask(3, last_index=1, last_term=2))), (
-        "n1 told its leader that it has two entries, restarted, and voted for n3, which has only "
-        "one. If the second was committed, it is lost now"
+    assert not _has_vote(node.deliver("n3", lab.Ask(3, last_index=1, last_term=2))), (
+        "n1 acknowledged two entries, restarted, and voted for n3, which has only one. If the "
+        "second was committed, it is lost now"
     )
 
 
-def no_order_of_messages_gets_a_second_vote(node, lab):
-    """That its log lacks nothing is one condition for a vote. The one of lab 2 still holds."""
+def no_interleaving_yields_second_vote(node, lab):
+    """An up-to-date log is not enough for a vote. One vote per term (lab 2) still applies."""
     one_vote_in_each_term(
         node, lambda term: lab.Ask(term, 9, 9), lambda term: lab.Append(term, 0, 0, [], 0)
     )

@@ -1,4 +1,4 @@
-"""What n1 promises as a backup, and when it stops as a primary."""
+"""Checks of fencing and leases, with n1 as a backup and as the primary."""
 
 from itertools import permutations
 
@@ -8,117 +8,121 @@ from replication.replica import Value
 LEASE_MS = 300
 
 
-def _copy(lab, epoch, number, data):
+def _make_copy(lab, epoch, number, data):
     state = lab.State(epoch, number, {"k": Value(data, "c1", number, number)})
     return lab.Copy(epoch, state, 0)
 
 
-def _data(node):
-    held = node.values.get("k")
-    return held and held.data
+def _stored_data(node):
+    stored = node.values.get("k")
+    return stored and stored.data
 
 
-def _follows(sent):
+def _has_follow(sent):
     return any(type(message).__name__ == "Follow" for _, message in sent)
 
 
-def _lead(node, lab):
-    """Have n1 take over with n2 and n3; return its last copy to them."""
-    epoch = next(message.epoch for _, message in node.wake(800) if hasattr(message, "epoch"))
-    sent = node.told("n2", lab.Follow(epoch, lab.State(0, 0, {})))
-    sent += node.told("n3", lab.Follow(epoch, lab.State(0, 0, {})))
+def _promote_n1(node, lab):
+    """Make n1 the primary, with n2 and n3 as backups; return the Copy that it sends them."""
+    epoch = next(
+        message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch")
+    )
+    sent = node.deliver("n2", lab.Follow(epoch, lab.State(0, 0, {})))
+    sent += node.deliver("n3", lab.Follow(epoch, lab.State(0, 0, {})))
     return next(message for _, message in sent if isinstance(message, lab.Copy))
 
 
-def a_read_returns_nothing_that_may_be_lost(node, lab):
-    """Which write does the answer show, and who else has it?"""
-    copy = _lead(node, lab)
+def read_returns_only_replicated_writes(node, lab):
+    """Which write does the read return, and which backups store it?"""
+    copy = _promote_n1(node, lab)
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
     node.put("k", b"new")
     request, _ = node.get("k")
     assert node.answers.get(request) != b"new", (
-        "n1 took a write that no backup has yet, and a read has returned it. If n1 dies now, the "
-        "value is gone"
+        "A read on n1 returned a write that no backup has yet. If n1 crashes now, the value is lost"
     )
 
 
-def an_old_primary_is_ignored(node, lab):
-    """Which message shows that its sender was replaced?"""
-    node.told("n3", _copy(lab, 2, 1, b"new"))
-    sent = node.told("n2", _copy(lab, 1, 9, b"old"))
-    assert _data(node) == b"new", "n1 follows epoch 2, and took a copy from the primary of epoch 1"
-    assert not sent, "n1 follows epoch 2, and told the primary of epoch 1 that it has its copy"
+def stale_primary_is_fenced(node, lab):
+    """Which field of a message shows that its sender was deposed?"""
+    node.deliver("n3", _make_copy(lab, 2, 1, b"new"))
+    sent = node.deliver("n2", _make_copy(lab, 1, 9, b"old"))
+    assert _stored_data(node) == b"new", (
+        "n1 is in epoch 2 and accepted a Copy from the primary of epoch 1"
+    )
+    assert not sent, "n1 is in epoch 2 and acknowledged a Copy from the primary of epoch 1"
 
 
-def a_restart_makes_no_old_primary_welcome(node, lab):
-    """What does a backup have to remember of whom it follows?"""
-    node.told("n3", _copy(lab, 2, 1, b"new"))
+def fencing_survives_restart(node, lab):
+    """What must a backup keep on disk to reject a deposed primary?"""
+    node.deliver("n3", _make_copy(lab, 2, 1, b"new"))
     node.restart()
-    sent = node.told("n2", _copy(lab, 1, 9, b"old"))
-    assert not sent, "n1 followed epoch 2, restarted, and answered the primary of epoch 1"
+    sent = node.deliver("n2", _make_copy(lab, 1, 9, b"old"))
+    assert not sent, "n1 was in epoch 2, restarted, and answered the primary of epoch 1"
 
 
-def a_backup_keeps_its_promise(node, lab):
-    """The promise has to last at least as long as the lease that rests on it."""
-    node.told("n2", _copy(lab, 1, 1, b"a"))
-    node.wake(LEASE_MS - 50)
-    assert not _follows(node.told("n3", lab.TakeOver(2))), (
-        "n1 heard from its primary 250 ms ago and follows another one. "
-        "The first still answers reads: its lease has not ended"
+def backup_honours_lease(node, lab):
+    """A backup must reject other candidates for at least as long as the lease lasts."""
+    node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
+    node.advance_time(LEASE_MS - 50)
+    assert not _has_follow(node.deliver("n3", lab.TakeOver(2))), (
+        "n1 heard from its primary 250 ms ago and follows a new one. The old primary still serves "
+        "reads: its lease has not expired"
     )
-    node.wake(50)
-    assert _follows(node.told("n4", lab.TakeOver(1003))), (
-        "n1 has heard nothing from its primary for longer than the lease, and follows nobody else"
+    node.advance_time(50)
+    assert _has_follow(node.deliver("n4", lab.TakeOver(1003))), (
+        "The lease of n1's primary has expired, but n1 does not follow a new candidate"
     )
 
 
-def a_restart_ends_no_promise(node, lab):
-    """What does a backup know after a restart?"""
-    node.told("n2", _copy(lab, 1, 1, b"a"))
+def lease_survives_restart(node, lab):
+    """What does a backup know about the current lease after a restart?"""
+    node.deliver("n2", _make_copy(lab, 1, 1, b"a"))
     node.restart()
-    node.wake(LEASE_MS - 50)
-    assert not _follows(node.told("n3", lab.TakeOver(2))), (
-        "n1 heard from its primary 250 ms ago, restarted, and follows another one. "
-        "It may not know when it heard from a primary, but it knows when it started"
+    node.advance_time(LEASE_MS - 50)
+    assert not _has_follow(node.deliver("n3", lab.TakeOver(2))), (
+        "n1 heard from its primary 250 ms ago, restarted, and follows a new one. It cannot know "
+        "when it last granted a lease, but it knows when it started"
     )
 
 
-def a_lease_begins_with_the_question(node, lab):
-    """When did the promise begin: when the copy was sent, or when its answer came?"""
-    copy = _lead(node, lab)
-    node.wake(LEASE_MS - 50)
+def lease_starts_when_copy_is_sent(node, lab):
+    """Does the lease start when the Copy is sent, or when the reply arrives?"""
+    copy = _promote_n1(node, lab)
+    node.advance_time(LEASE_MS - 50)
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
-    node.wake(100)
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    node.advance_time(100)
     request, _ = node.get("k")
-    assert not node.answered(request), (
-        "Two backups answered a copy that n1 had sent 350 ms before, and nothing since. "
-        "Their promises are over, and n1 still answered a read"
+    assert not node.has_succeeded(request), (
+        "Two backups acknowledged a Copy that n1 sent 350 ms ago, and nothing since. The lease "
+        "has expired, but n1 still served a read"
     )
 
 
-def a_primary_answers_while_its_lease_lasts(node, lab):
-    """Whose promises last, and are they a majority together with the primary?"""
-    copy = _lead(node, lab)
+def primary_serves_reads_during_lease(node, lab):
+    """Which backups have granted an unexpired lease? Are they a majority, counting the primary?"""
+    copy = _promote_n1(node, lab)
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
     request, _ = node.get("k")
-    assert node.answered(request), (
-        "n1 is the primary, two of four backups have just answered it, and it answers no read"
+    assert node.has_succeeded(request), (
+        "n1 is the primary and two of four backups have just renewed its lease, but it does not "
+        "serve reads"
     )
 
 
-def _numbers(node, lab):
-    """Return the numbers that n1 gives to two writes, as its copies say."""
+def _write_numbers(node, lab):
+    """Submit two writes; return the sequence numbers that n1 gives them in its Copy messages."""
     copies = [message for _ in "ab" for _, message in node.put("k", b"v")[1]]
-    first, *_, last = (each.state.number for each in copies if isinstance(each, lab.Copy))
+    first, *_, last = (copy.state.number for copy in copies if isinstance(copy, lab.Copy))
     return first, last
 
 
-def _in_turn(story):
-    """Whether the first write comes before the second, and a backup has none that is to come."""
-    first, second, read, n2_first, n3_first, n2_second, n3_second = map(story.index, range(7))
+def _is_causal_order(sequence):
+    """Return whether the writes are in order, and each acknowledgement follows its write."""
+    first, second, read, n2_first, n3_first, n2_second, n3_second = map(sequence.index, range(7))
     return (
         first < second < n2_second < n3_second
         and first < n2_first < n3_first < n3_second
@@ -127,26 +131,28 @@ def _in_turn(story):
     )
 
 
-def what_clients_hear_is_on_a_majority(node, lab):
-    """Which write does the answer show, and who else has it when the answer leaves?"""
-    copy = _lead(node, lab)
+def responses_depend_only_on_replicated_writes(node, lab):
+    """Which write does the response expose, and which backups store it at that moment?"""
+    copy = _promote_n1(node, lab)
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
-    first, second = _numbers(node, lab)
-    copy = _lead_anew(node, lab)
-    has = [
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+    first, second = _write_numbers(node, lab)
+    copy = _reset_and_promote_n1(node, lab)
+    acks = [
         (backup, number, tells(backup, lab.Copied(copy.epoch, number, copy.sent_ns)))
         for number in (first, second)
         for backup in ("n2", "n3")
     ]
-    asked = [writes(101, b"first"), writes(102, b"second"), reads(103)]
-    steps = [*asked, *(step for _, _, step in has)]
+    requests = [writes(101, b"first"), writes(102, b"second"), reads(103)]
+    steps = [*requests, *(step for _, _, step in acks)]
     numbers = {b"first": first, b"second": second}
-    stories = [[steps[i] for i in order] for order in permutations(range(7)) if _in_turn(order)]
-    for moves in node.tell(stories):
+    sequences = [
+        [steps[i] for i in order] for order in permutations(range(7)) if _is_causal_order(order)
+    ]
+    for moves in node.run_sequences(sequences):
         known = {"n1": second, "n2": 0, "n3": 0}
         for move in moves:
-            for backup, number, step in has:
+            for backup, number, step in acks:
                 if step is move.step:
                     known[backup] = max(known[backup], number)
             for request, answer in move.answers.items():
@@ -154,122 +160,127 @@ def what_clients_hear_is_on_a_majority(node, lab):
                 number = numbers.get(data, 0) if isinstance(data, bytes) else 0
                 assert min(known.values()) >= number, (
                     f"n1 {'acknowledged' if request < 103 else 'let a client read'} "
-                    f"{data.decode()!r}, which is not on three of five replicas: if n1 dies now, "
-                    f"it is gone. It went so: {move.story}"
+                    f"{data.decode()!r}, which is not on three of five replicas: if n1 crashes "
+                    f"now, it is lost. {move.trace}"
                 )
 
 
-def _lead_anew(node, lab):
-    node.begin()
-    copy = _lead(node, lab)
+def _reset_and_promote_n1(node, lab):
+    node.reset()
+    copy = _promote_n1(node, lab)
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
+        node.deliver(backup, lab.Copied(copy.epoch, copy.state.number, copy.sent_ns))
     return copy
 
 
-def one_backup_that_answers_twice_is_one(node, lab):
+def duplicate_acknowledgement_counts_once(node, lab):
     """Count replicas, not messages."""
-    copy = _lead_anew(node, lab)
+    copy = _reset_and_promote_n1(node, lab)
     request, sent = node.put("k", b"new")
     number = max(message.state.number for _, message in sent if isinstance(message, lab.Copy))
     for _ in range(3):
-        node.told("n2", lab.Copied(copy.epoch, number, copy.sent_ns))
-    assert not node.answered(request), (
-        "n2 has a write and said so three times, and n1 acknowledged it. Two of five have it"
+        node.deliver("n2", lab.Copied(copy.epoch, number, copy.sent_ns))
+    assert not node.has_succeeded(request), (
+        "n2 acknowledged a write three times, and n1 acknowledged it to the client. Only two of "
+        "five replicas store it"
     )
-    node.told("n3", lab.Copied(copy.epoch, number, copy.sent_ns))
-    assert node.answered(request), (
-        "n1, n2 and n3 have a write, three of five, and n1 did not acknowledge it"
+    node.deliver("n3", lab.Copied(copy.epoch, number, copy.sent_ns))
+    assert node.has_succeeded(request), (
+        "n1, n2 and n3 store a write, three of five, but n1 did not acknowledge it"
     )
 
 
-def who_followed_an_earlier_epoch_does_not_count(node, lab):
-    """A message of an earlier epoch is old, whatever it says."""
-    epochs = [message.epoch for _, message in node.wake(1500) if isinstance(message, lab.TakeOver)]
+def stale_follow_does_not_count(node, lab):
+    """Ignore every message from an earlier epoch."""
+    epochs = [
+        message.epoch for _, message in node.advance_time(1500) if isinstance(message, lab.TakeOver)
+    ]
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Follow(epochs[0], lab.State(0, 0, {})))
+        node.deliver(backup, lab.Follow(epochs[0], lab.State(0, 0, {})))
     assert node.role != "leader", (
-        f"n1 wants to be the primary of epoch {epochs[-1]}. Two backups said that they follow it "
-        f"in epoch {epochs[0]}, and n1 took over: in the later one they may follow another"
+        f"n1 is a candidate in epoch {epochs[-1]} and became primary with two Follow messages from "
+        f"epoch {epochs[0]}. Those backups may follow another primary by now"
     )
 
 
-def who_takes_over_has_the_newest_state(node, lab):
-    """A write that a majority has is known to one of those that follow."""
+def new_primary_adopts_newest_state(node, lab):
+    """Majorities overlap: if a majority stores a write, one of the new primary's voters has it."""
     newest = lab.State(1, 5, {"k": Value(b"v", "c1", 1, 1)})
     for states in ([newest, lab.State(1, 2, {})], [lab.State(1, 2, {}), newest]):
-        node.begin()
-        epoch = next(message.epoch for _, message in node.wake(800) if hasattr(message, "epoch"))
+        node.reset()
+        epoch = next(
+            message.epoch for _, message in node.advance_time(800) if hasattr(message, "epoch")
+        )
         for backup, state in zip(("n2", "n3"), states, strict=True):
-            node.told(backup, lab.Follow(epoch, state))
-        assert _data(node) == b"v", (
-            "n1 took over. One of the two that follow it has a write that n1 lacks, which may have "
-            "been acknowledged, and it is lost now"
+            node.deliver(backup, lab.Follow(epoch, state))
+        assert _stored_data(node) == b"v", (
+            "n1 became primary. One of its two voters has a write that n1 lacks. That write may "
+            "have been acknowledged, and is lost now"
         )
 
 
-def a_write_that_was_replaced_is_not_acknowledged(node, lab):
-    """What waits for an answer belongs to an epoch."""
-    _lead(node, lab)
+def overwritten_write_is_not_acknowledged(node, lab):
+    """A pending request belongs to one epoch."""
+    _promote_n1(node, lab)
     request, _ = node.put("k", b"mine")
-    node.told("n2", _copy(lab, 101, 1, b"other"))
-    copy = _lead(node, lab)
+    node.deliver("n2", _make_copy(lab, 101, 1, b"other"))
+    copy = _promote_n1(node, lab)
     for backup in ("n2", "n3", "n4"):
-        node.told(backup, lab.Copied(copy.epoch, 99, copy.sent_ns))
+        node.deliver(backup, lab.Copied(copy.epoch, 99, copy.sent_ns))
     assert node.answers.get(request) != b"", (
-        "n1 took a write, and was replaced by a primary without it. Then n1 took over again, and "
-        "acknowledged the write that is gone"
+        "n1 accepted a write and was replaced by a primary that lacked it. Then n1 became primary "
+        "again and acknowledged the lost write"
     )
 
 
-def a_write_that_may_live_on_is_not_refused(node, lab):
-    """To refuse says that nothing was done, and that nothing will be."""
-    _lead(node, lab)
+def undecided_write_is_not_refused(node, lab):
+    """self.refuse means that the request had no effect and never will."""
+    _promote_n1(node, lab)
     request, _ = node.put("k", b"a")
-    node.told("n4", lab.TakeOver(1003))
+    node.deliver("n4", lab.TakeOver(1003))
     assert request not in node.answers, (
-        "n1 was the primary, and sent a write to all backups. Then n4 took over, and n1 refused "
-        "the write: n4 may have it, and keep it"
+        "As primary, n1 sent a write to all backups. Then n4 took over, and n1 refused the write: "
+        "n4 may have it and keep it"
     )
 
 
-def what_an_earlier_epoch_had_does_not_count(node, lab):
-    """Numbers begin anew with each epoch."""
-    _lead(node, lab)
-    node.told("n2", _copy(lab, 101, 1, b"other"))
-    copy = _lead(node, lab)
+def stale_acknowledgement_does_not_count(node, lab):
+    """Sequence numbers restart in each epoch."""
+    _promote_n1(node, lab)
+    node.deliver("n2", _make_copy(lab, 101, 1, b"other"))
+    copy = _promote_n1(node, lab)
     request, _ = node.put("k", b"new")
     for backup in ("n2", "n3"):
-        node.told(backup, lab.Copied(copy.epoch - 5, 99, copy.sent_ns))
-    assert not node.answered(request), (
+        node.deliver(backup, lab.Copied(copy.epoch - 5, 99, copy.sent_ns))
+    assert not node.has_succeeded(request), (
         f"n1 is the primary of epoch {copy.epoch}. Two backups confirmed write 99 of epoch "
         f"{copy.epoch - 5}, and n1 acknowledged a write that they don't have"
     )
 
 
-def promises_hold_in_every_order(node, lab):
-    """What must a backup remember of its promise and its epoch, also when it restarts?"""
+def leases_and_fencing_hold_in_every_interleaving(node, lab):
+    """What must a backup remember about its lease and its epoch, even across a restart?"""
     steps = (
-        tells("n2", _copy(lab, 1, 1, b"a")),
-        tells("n3", _copy(lab, 3, 1, b"b")),
+        tells("n2", _make_copy(lab, 1, 1, b"a")),
+        tells("n3", _make_copy(lab, 3, 1, b"b")),
         tells("n4", lab.TakeOver(2)),
         tells("n4", lab.TakeOver(7)),
         RESTARTS,
         passes(100),
     )
-    for moves in node.tell(orders(steps, 3)):
-        epoch, promised = 0, False
+    for moves in node.run_sequences(orders(steps, 3)):
+        epoch, lease_granted = 0, False
         for move in moves:
             for to, message in move.sent:
                 kind = type(message).__name__
                 if kind in ("Copied", "Follow"):
                     assert message.epoch >= epoch, (
-                        f"n1 followed epoch {epoch}, and then {to} in epoch {message.epoch}. "
-                        f"It went so: {move.story}"
+                        f"n1 was in epoch {epoch} and then followed {to} in epoch {message.epoch}. "
+                        f"{move.trace}"
                     )
                     epoch = message.epoch
-                assert not (kind == "Follow" and promised), (
-                    f"n1 had a copy from its primary less than 300 ms ago and follows {to}. The "
-                    f"first still answers reads. It went so: {move.story}"
+                assert not (kind == "Follow" and lease_granted), (
+                    f"n1 received a Copy from its primary less than 300 ms ago and follows {to}. "
+                    f"The old primary still serves reads. {move.trace}"
                 )
-                promised = promised or kind == "Copied"
+                lease_granted = lease_granted or kind == "Copied"

@@ -1,17 +1,17 @@
-"""A primary with backups. Epochs and leases see to it that there is only one."""
+"""Primary-backup replication. Fencing with epochs, and leases, prevent split brain."""
 
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
 
-BEAT = 50 * MS  # between two copies from the primary, if nobody writes
-LEASE = 300 * MS  # for so long a backup follows nobody else after it has heard from its primary
+HEARTBEAT = 50 * MS  # interval between the primary's Copy messages when there are no writes
+LEASE = 300 * MS  # after a Copy, a backup rejects other candidates for this long
 
 
 class State(Record):
-    """Everything that a replica holds. Of two states the one with the higher version is newer."""
+    """A replica's complete state. The state with the higher `version` is newer."""
 
-    epoch: int  # of the primary that made it
-    number: int  # of its last write
+    epoch: int  # the epoch of the primary that created this state
+    number: int  # the sequence number of the last write
     values: dict[str, Value]
 
     @property
@@ -20,7 +20,7 @@ class State(Record):
 
 
 class Copy(Record):
-    """I am the primary of this epoch, and this is all I have."""
+    """Replication message and heartbeat: the complete state of the primary of this epoch."""
 
     epoch: int
     state: State
@@ -28,7 +28,7 @@ class Copy(Record):
 
 
 class Copied(Record):
-    """I have all writes up to this number. ``sent_ns`` is that of the copy."""
+    """Acknowledges all writes up to `number` and renews the lease; echoes the Copy's `sent_ns`."""
 
     epoch: int
     number: int
@@ -36,23 +36,23 @@ class Copied(Record):
 
 
 class TakeOver(Record):
-    """I want to be the primary of this epoch."""
+    """A candidate asks to become the primary of this epoch (like Raft's RequestVote)."""
 
     epoch: int
 
 
 class Follow(Record):
-    """You are my primary now. This is what I have."""
+    """Reply to TakeOver: the sender votes for the candidate and sends its own state."""
 
     epoch: int
     state: State
 
 
 class Primary(Replica):
-    """One primary, and backups that have what it acknowledged."""
+    """A replica that is the primary or one of its backups."""
 
     promises = Promises(
-        "an acknowledged write outlives its primary",
+        "an acknowledged write survives the crash of its primary",
         one_order=True,
         durable=True,
         fresh=True,
@@ -61,71 +61,71 @@ class Primary(Replica):
     )
 
     def start(self):
-        self.epoch = 0  # TODO: may it forget this?
+        self.epoch = 0  # TODO: must this survive a restart?
         self.state = self.disk.get("state", State(0, 0, {}))
         self.values = dict(self.state.values)
         self.become("follower", self.epoch)
-        self.listen()
+        self.reset_failover_timer()
 
-    def listen(self):
-        """Take over if nobody is heard for a while."""
-        self.set_timer("silence", LEASE + self.random.randint(50, 350) * MS)
+    def reset_failover_timer(self):
+        """Restart the timer after which this replica suspects the primary and takes over."""
+        self.set_timer("failover", LEASE + self.random.randint(50, 350) * MS)
 
-    def enter(self, epoch: int, role: str, primary: str = ""):
-        """Begin an epoch, and forget what belonged to the one before."""
+    def enter_epoch(self, epoch: int, role: str, primary: str = ""):
+        """Start an epoch, and reset all state that belongs to the previous one."""
         self.epoch = epoch
         self.followers = {self.me}
         self.become(role, epoch, primary)
-        self.stop_timer("beat")
-        self.listen()
+        self.stop_timer("heartbeat")
+        self.reset_failover_timer()
 
-    def keep(self, state: State):
+    def save_state(self, state: State):
         self.state = self.disk["state"] = state
         self.values = dict(state.values)
 
-    def ring(self, timer: str):
-        if timer == "beat":
-            self.copy()
+    def on_timer(self, timer: str):
+        if timer == "heartbeat":
+            self.replicate()
             return
-        # Each epoch belongs to one replica, so no two can be the primary of the same one.
+        # Each epoch belongs to one replica, so an epoch never has two primaries.
         epoch = self.epoch + 1
         while self.members[epoch % len(self.members)] != self.me:
             epoch += 1
-        self.enter(epoch, "candidate")
+        self.enter_epoch(epoch, "candidate")
         for peer in self.peers:
             self.send(peer, TakeOver(epoch))
 
     def receive(self, sender: str, message: Record):
-        # TODO: what if the message is from an earlier epoch?
+        # TODO: fencing: what if the message is from an earlier epoch?
         match message:
-            case TakeOver() if message.epoch > self.epoch:  # TODO: what has it promised to others?
-                self.enter(message.epoch, "follower")
+            case TakeOver() if message.epoch > self.epoch:  # TODO: has the lease expired?
+                self.enter_epoch(message.epoch, "follower")
                 self.send(sender, Follow(self.epoch, self.state))
             case Follow() if self.role == "candidate":
                 self.followers.add(sender)
                 if message.state.version > self.state.version:
-                    self.keep(message.state)
+                    self.save_state(message.state)
                 if self.is_majority(self.followers):
                     self.become("leader", self.epoch, self.me)
-                    self.stop_timer("silence")
-                    self.keep(State(self.epoch, 1, self.values))
-                    self.copy()
+                    self.stop_timer("failover")
+                    self.save_state(State(self.epoch, 1, self.values))
+                    self.replicate()
             case Copy():
                 if message.epoch > self.epoch:
-                    self.enter(message.epoch, "follower", sender)
+                    self.enter_epoch(message.epoch, "follower", sender)
                 self.become("follower", self.epoch, sender)
-                self.listen()
+                self.reset_failover_timer()
                 if message.state.version > self.state.version:
-                    self.keep(message.state)
+                    self.save_state(message.state)
                 self.send(sender, Copied(self.epoch, self.state.number, message.sent_ns))
-            # TODO: Copied
+            # TODO: handle Copied
 
     def is_majority(self, replicas) -> bool:
         return len(replicas) > len(self.members) // 2
 
-    def copy(self):
-        """Send everything to the backups."""
-        self.set_timer("beat", BEAT)
+    def replicate(self):
+        """Send the complete state to all backups."""
+        self.set_timer("heartbeat", HEARTBEAT)
         for peer in self.peers:
             self.send(peer, Copy(self.epoch, self.state, self.now_ns))
 
@@ -134,15 +134,15 @@ class Primary(Replica):
             self.refuse(request)
             return
         values = {**self.values, request.key: request.value}
-        self.keep(State(self.epoch, self.state.number + 1, values))
-        self.answer(request)  # TODO: who else has it?
-        self.copy()
+        self.save_state(State(self.epoch, self.state.number + 1, values))
+        self.answer(request)  # TODO: is the write on a majority?
+        self.replicate()
 
     def read(self, request: Request):
         if self.role != "leader":
             self.refuse(request)
             return
-        self.answer(request, self.values.get(request.key))  # TODO: is it still the primary?
+        self.answer(request, self.values.get(request.key))  # TODO: is the lease still valid?
 
 
 backend = make(Primary)

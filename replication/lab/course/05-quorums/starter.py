@@ -1,14 +1,14 @@
-"""Quorums. Five replicas, and any of them takes any request."""
+"""Quorum replication on five replicas. Any replica can be the coordinator of a request."""
 
 from replication.promises import Promises
 from replication.replica import Record, Replica, Request, Value, make
 
-W = 3  # replicas that have a write on disk before it is acknowledged
-R = 3  # replicas that a read hears before it answers
+W = 3  # write quorum: replicas that store a write before it is acknowledged
+R = 3  # read quorum: replicas that reply before a read is answered
 
 
 class Store(Record):
-    """Keep this, and say so."""
+    """Write request from the coordinator: store this value and acknowledge it."""
 
     request: int
     key: str
@@ -16,27 +16,27 @@ class Store(Record):
 
 
 class Stored(Record):
-    """I have kept it."""
+    """Acknowledgement of a Store: the value, or a newer one, is on the sender's disk."""
 
     request: int
 
 
 class Ask(Record):
-    """What do you have?"""
+    """Read request from the coordinator: return the value of this key."""
 
     request: int
     key: str
 
 
 class Have(Record):
-    """This, or nothing."""
+    """Reply to Ask: the sender's value, or None if it has none."""
 
     request: int
     value: Value | None
 
 
 class Quorum(Replica):
-    """A read sees every write that was acknowledged before it."""
+    """A replica with overlapping quorums: a read sees every write acknowledged before it."""
 
     family = "leaderless"
     promises = Promises("R + W > N", n=5, r=R, w=W, durable=True, fresh=True)
@@ -44,28 +44,28 @@ class Quorum(Replica):
     def start(self):
         self.values = dict(self.disk)
 
-    def keep(self, key: str, value: Value):
-        """Take a value, unless this replica has a newer one."""
-        held = self.values.get(key)
-        if held is None or held.time_ns < value.time_ns:
+    def store(self, key: str, value: Value):
+        """Store a value, unless this replica has a newer one (last-write-wins)."""
+        stored = self.values.get(key)
+        if stored is None or stored.time_ns < value.time_ns:
             self.values[key] = self.disk[key] = value
 
     def write(self, request: Request):
-        """Acknowledge with `self.answer(request)`, once W replicas have it."""
+        """Coordinate a write: call `self.answer(request)` once W replicas have stored it."""
         # TODO
 
     def read(self, request: Request):
-        """Answer with `self.answer(request, value)`, once R replicas have said what they have."""
+        """Coordinate a read: call `self.answer(request, value)` once R replicas have replied."""
         # TODO
 
     def receive(self, sender: str, message: Record):
         match message:
             case Store():
-                self.keep(message.key, message.value)
+                self.store(message.key, message.value)
                 self.send(sender, Stored(message.request))
             case Ask():
                 self.send(sender, Have(message.request, self.values.get(message.key)))
-            # TODO: Stored, Have
+            # TODO: handle Stored and Have
 
 
 backend = make(Quorum)

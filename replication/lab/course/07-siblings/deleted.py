@@ -1,30 +1,30 @@
-"""What clients see of a delete."""
+"""Checks for the twist in which a concurrent write hides a tombstone."""
 
 from replication.replica import Value
 
 
-def _version(lab, data, replica, seen):
+def _make_version(lab, data, replica, seen):
     return lab.Version(Value(data, "c1", 1), replica, 1, seen)
 
 
-def _data(node):
-    held = node.values.get("k", [])
-    return [each.data for each in (held if isinstance(held, list) else [held])]
+def _stored_data(node):
+    stored = node.values.get("k", [])
+    return [value.data for value in (stored if isinstance(stored, list) else [stored])]
 
 
-def a_concurrent_write_hides_a_delete(node, lab):
-    node.told("n2", lab.Share("k", [_version(lab, None, "n2", {})]))
-    assert _data(node) == [None], "A cart was deleted, and n1 does not hold the delete"
-    node.told("n3", lab.Share("k", [_version(lab, b"milk", "n3", {})]))
-    assert _data(node) == [b"milk"], (
-        f"One client deleted the cart, another one put milk into it, and n1 holds {_data(node)}"
+def concurrent_write_hides_tombstone(node, lab):
+    node.deliver("n2", lab.Share("k", [_make_version(lab, None, "n2", {})]))
+    assert _stored_data(node) == [None], "A cart was deleted, but n1 does not store the tombstone"
+    node.deliver("n3", lab.Share("k", [_make_version(lab, b"milk", "n3", {})]))
+    assert _stored_data(node) == [b"milk"], (
+        f"One client deleted the cart while another added milk, and n1 stores {_stored_data(node)}"
     )
 
 
-def a_hidden_delete_still_replaces(node, lab):
-    node.told("n3", lab.Share("k", [_version(lab, b"milk", "n3", {})]))
-    node.told("n2", lab.Share("k", [_version(lab, None, "n2", {"n4": 1})]))
-    node.told("n4", lab.Share("k", [_version(lab, b"eggs", "n4", {})]))
-    assert _data(node) == [b"milk"], (
-        f"A client had read 'eggs' and deleted them, and n1 holds {_data(node)}"
+def hidden_tombstone_still_supersedes(node, lab):
+    node.deliver("n3", lab.Share("k", [_make_version(lab, b"milk", "n3", {})]))
+    node.deliver("n2", lab.Share("k", [_make_version(lab, None, "n2", {"n4": 1})]))
+    node.deliver("n4", lab.Share("k", [_make_version(lab, b"eggs", "n4", {})]))
+    assert _stored_data(node) == [b"milk"], (
+        f"A client read 'eggs' and deleted the cart, but n1 stores {_stored_data(node)}"
     )

@@ -1,15 +1,15 @@
-"""What n1 does with a rumour that comes again and again."""
+"""Check that gossip terminates when n1 receives the same rumour repeatedly."""
 
 from replication.lab.scripted import MEMBERS, tells
 from replication.replica import Value
 
 
-def a_rumour_comes_to_an_end(node, lab):
-    """What do you do with a rumour that you know already?"""
+def known_rumour_is_not_forwarded(node, lab):
+    """What should a replica do with a rumour that it already knows?"""
     rumour = lab.Rumour("k", Value(b"v", "c1", 1, 1))
-    [moves] = node.tell([[tells(peer, rumour) for peer in MEMBERS[1:]]])
-    told = [any(isinstance(message, lab.Rumour) for _, message in move.sent) for move in moves]
-    assert not all(told), (
-        f"n1 heard of one write {len(told)} times, and told others each time. If all do so, there "
-        f"are more and more messages, and no end. It went so: {moves[-1].story}"
+    [moves] = node.run_sequences([[tells(peer, rumour) for peer in MEMBERS[1:]]])
+    forwarded = [any(isinstance(message, lab.Rumour) for _, message in move.sent) for move in moves]
+    assert not all(forwarded), (
+        f"n1 received the same rumour {len(forwarded)} times and forwarded it each time. If all "
+        f"replicas do so, the number of messages grows without bound. {moves[-1].trace}"
     )

@@ -1,4 +1,4 @@
-"""How n1 compares what it has with a peer that has something else."""
+"""Checks of Merkle tree anti-entropy between n1 and a peer with different data."""
 
 from itertools import permutations
 
@@ -6,89 +6,91 @@ from replication.lab.scripted import RESTARTS, tells
 from replication.replica import Value
 
 
-def _fill(node, lab, numbers=range(100)):
+def _store_keys(node, lab, numbers=range(100)):
     for number in numbers:
-        node.told("n2", lab.Rumour(f"k{number}", Value(b"v", "c1", number, number + 1)))
+        node.deliver("n2", lab.Rumour(f"k{number}", Value(b"v", "c1", number, number + 1)))
 
 
-def _root(node, lab):
-    """Return the digest of everything, as n1 tells it to a peer."""
-    sent = [message for _, message in node.wake(101) if isinstance(message, lab.Digest)]
-    assert sent, "n1 told nobody the digest of its root for 100 ms"
+def _root_digest(node, lab):
+    """Return the root digest that n1 sends to a peer."""
+    sent = [message for _, message in node.advance_time(101) if isinstance(message, lab.Digest)]
+    assert sent, "n1 did not send its root digest to any peer for 100 ms"
     return sent[0].digest
 
 
-def equal_replicas_have_nothing_to_say(node, lab):
-    """A digest must depend on everything below its node, and on nothing else."""
-    _fill(node, lab)
-    sent = node.told("n2", lab.Digest(1, _root(node, lab)))
-    assert not sent, f"n2 has the same as n1, and n1 sent it {type(sent[0][1]).__name__}"
+def equal_replicas_exchange_nothing(node, lab):
+    """A digest must depend on all data below its tree node, and on nothing else."""
+    _store_keys(node, lab)
+    sent = node.deliver("n2", lab.Digest(1, _root_digest(node, lab)))
+    assert not sent, f"n2 has the same data as n1, but n1 sent it {type(sent[0][1]).__name__}"
 
 
-def the_order_of_arrival_makes_no_difference(node, lab):
-    """Equal replicas need equal digests, and they hear of keys in different orders."""
-    _fill(node, lab)
-    root = _root(node, lab)
-    node.begin()
-    _fill(node, lab, range(99, -1, -1))
-    assert _root(node, lab) == root, (
-        "n1 was told of the same 100 keys in two orders, and has two digests. Replicas that are "
-        "equal would send each other everything, again and again"
+def digest_ignores_arrival_order(node, lab):
+    """Equal data needs equal digests, although replicas receive keys in different orders."""
+    _store_keys(node, lab)
+    root = _root_digest(node, lab)
+    node.reset()
+    _store_keys(node, lab, range(99, -1, -1))
+    assert _root_digest(node, lab) == root, (
+        "n1 received the same 100 keys in two orders, and computed two digests. Replicas with "
+        "equal data would keep sending each other everything"
     )
 
 
-def only_what_differs_is_sent(node, lab):
+def only_differing_subtrees_are_sent(node, lab):
     """The children of node n are 2n and 2n + 1, and a leaf has none."""
-    _fill(node, lab)
+    _store_keys(node, lab)
     at = 1
     while at < lab.LEAVES:
-        sent = [message for _, message in node.told("n2", lab.Digest(at, "another"))]
-        found = sorted(message.node for message in sent if isinstance(message, lab.Digest))
-        assert found == [2 * at, 2 * at + 1], (
-            f"n2 has another digest for node {at}, and n1 did not send it those of nodes {2 * at} "
-            f"and {2 * at + 1}, but of {found or 'none'}"
+        sent = [message for _, message in node.deliver("n2", lab.Digest(at, "different"))]
+        children = sorted(message.node for message in sent if isinstance(message, lab.Digest))
+        assert children == [2 * at, 2 * at + 1], (
+            f"n2's digest of tree node {at} differs. n1 should send the digests of nodes {2 * at} "
+            f"and {2 * at + 1}, but sent {children or 'none'}"
         )
         at = 2 * at + 1
-    sent = [message for _, message in node.told("n2", lab.Digest(at, "another"))]
+    sent = [message for _, message in node.deliver("n2", lab.Digest(at, "different"))]
     values = [message.values for message in sent if isinstance(message, lab.Values)]
-    assert values, f"n2 has another digest for leaf {at}, and n1 did not send its values"
+    assert values, f"n2's digest of leaf {at} differs, but n1 did not send the leaf's values"
     assert {lab.leaf_of(key) for key in values[0]} == {at}, (
-        f"Leaf {at} differs, and n1 sent {len(values[0])} of its 100 values, also of other leaves"
+        f"Leaf {at} differs, and n1 sent {len(values[0])} of its 100 values, including those of "
+        "other leaves"
     )
 
 
-def both_learn(node, lab):
-    """You have what they sent. What do they lack?"""
-    _fill(node, lab, [0])
+def exchange_updates_both_replicas(node, lab):
+    """After you merge the peer's values, which of yours does the peer still lack?"""
+    _store_keys(node, lab, [0])
     leaf = lab.leaf_of("k0")
     other = next(key for key in map(str, range(999)) if lab.leaf_of(key) == leaf)
     theirs = {other: Value(b"theirs", "c2", 1, 1)}
-    sent = [message for _, message in node.told("n2", lab.Values(leaf, theirs))]
-    assert other in node.values, "n2 sent n1 a value that it lacked, and n1 did not take it"
+    sent = [message for _, message in node.deliver("n2", lab.Values(leaf, theirs))]
+    assert other in node.values, "n2 sent n1 a value that it lacked, but n1 did not store it"
     assert any("k0" in getattr(message, "values", {}) for message in sent), (
-        "n2 sent all that it has below a leaf. n1 has a key there that n2 lacks, and kept it to "
-        "itself"
+        "n2 sent all its values of a leaf. n1 has a key in that leaf that n2 lacks, but did not "
+        "send it"
     )
     both = {**theirs, "k0": Value(b"v", "c1", 0, 1)}
-    sent = [message for _, message in node.told("n2", lab.Values(leaf, both))]
+    sent = [message for _, message in node.deliver("n2", lab.Values(leaf, both))]
     assert not any(isinstance(message, lab.Values) for message in sent), (
-        "n2 sent what n1 has below a leaf as well, and n1 sent it back: so they go on for ever"
+        "n2 sent the same values of a leaf that n1 has, and n1 sent them back: the exchange never "
+        "ends"
     )
 
 
-def a_delete_makes_a_difference(node, lab):
-    """What does a replica have to keep of a key that was deleted?"""
-    nothing = _root(node, lab)
-    node.told("n2", lab.Rumour("k", Value(b"v", "c1", 1, 1)))
-    node.told("n2", lab.Rumour("k", Value(None, "c1", 2, 2)))
-    assert _root(node, lab) != nothing, (
-        "n1 knows that k was deleted, and has the digest of a replica that never heard of k. "
-        "That one may hear of the old value and take it for news"
+def tombstone_changes_digest(node, lab):
+    """What must a replica store for a deleted key?"""
+    nothing = _root_digest(node, lab)
+    node.deliver("n2", lab.Rumour("k", Value(b"v", "c1", 1, 1)))
+    node.deliver("n2", lab.Rumour("k", Value(None, "c1", 2, 2)))
+    assert _root_digest(node, lab) != nothing, (
+        "n1 knows that k was deleted, but has the same digest as a replica that never saw k. That "
+        "replica misses the tombstone and may later accept the old value"
     )
 
 
-def every_order_ends_alike(node, lab):
-    """Of two values one is newer, whoever brings it and when. What is not on the disk is gone."""
+def every_interleaving_converges(node, lab):
+    """The newer value must win, in any order of arrival. Only the disk survives a restart."""
     leaf = lab.leaf_of("k")
     steps = (
         tells("n2", lab.Rumour("k", Value(b"old", "c1", 1, 1))),
@@ -97,10 +99,10 @@ def every_order_ends_alike(node, lab):
         tells("n5", lab.Values(leaf, {"k": Value(b"old", "c1", 1, 1)})),
         RESTARTS,
     )
-    found = {}
-    for moves in node.tell(permutations(steps)):
-        held = getattr(moves[-1].values.get("k"), "data", None)
-        found.setdefault(held, moves[-1].story)
-        assert len(found) == 1, "n1 was told the same in two orders. " + " But: ".join(
-            f"It holds {each} after: {story}." for each, story in found.items()
+    outcomes = {}
+    for moves in node.run_sequences(permutations(steps)):
+        stored = getattr(moves[-1].values.get("k"), "data", None)
+        outcomes.setdefault(stored, moves[-1].description)
+        assert len(outcomes) == 1, "n1 got the same messages in two orders. " + " But: ".join(
+            f"It stores {data} after: {sequence}." for data, sequence in outcomes.items()
         )

@@ -1,4 +1,4 @@
-"""The log of Raft. What clients ask for is an entry, and takes effect when it is committed."""
+"""Raft log replication. Each request becomes a log entry, and is applied once it is committed."""
 
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
@@ -7,15 +7,15 @@ HEARTBEAT = 50 * MS
 
 
 class Entry(Record):
-    """One request of a client, or none: `Entry(term)`."""
+    """A log entry: one client request, or a no-op, which is `Entry(term)`."""
 
-    term: int  # of the leader that appended it
+    term: int  # the term of the leader that appended the entry
     key: str = ""
-    value: Value | None = None  # None: it was a read
+    value: Value | None = None  # None for a read or a no-op
 
 
 class Ask(Record):
-    """Vote for me in this term. My log ends so."""
+    """RequestVote: a candidate asks for a vote, with the index and term of its last entry."""
 
     term: int
     last_index: int
@@ -23,13 +23,13 @@ class Ask(Record):
 
 
 class Vote(Record):
-    """You have my vote for this term."""
+    """Reply to RequestVote: the sender grants its vote for this term."""
 
     term: int
 
 
 class Append(Record):
-    """I lead this term. These entries come after the previous one; without any: a heartbeat."""
+    """AppendEntries: the entries that follow `previous_index`, or a heartbeat if there are none."""
 
     term: int
     previous_index: int
@@ -39,21 +39,21 @@ class Append(Record):
 
 
 class Appended(Record):
-    """My log equals yours up to this index."""
+    """AppendEntries succeeded: the follower's log matches the leader's up to this index."""
 
     term: int
     index: int
 
 
 class Differs(Record):
-    """I lack your previous entry. Send again, from this index on."""
+    """AppendEntries failed the consistency check: the leader must resend from this index."""
 
     term: int
     index: int
 
 
 class Log(Replica):
-    """One log, the same on every replica."""
+    """A replica that applies a replicated log to its key-value store."""
 
     promises = Promises(
         "an acknowledged write is in the log of every later leader",
@@ -67,31 +67,29 @@ class Log(Replica):
 
     def start(self):
         self.vote = self.disk.get("vote", "")
-        self.log = [
-            *self.disk.get("log", [Entry(0)])
-        ]  # the first entry is none: indexes begin at 1
+        self.log = [*self.disk.get("log", [Entry(0)])]  # a placeholder, so that indexes start at 1
         self.commit_index = 0
-        self.applied = {}  # client -> the number of its last write that took effect
+        self.applied = {}  # client -> the number of its last applied write
         self.waiting = {}  # index -> the request that is answered when it is committed
         self.become("follower", self.disk.get("term", 0))
-        self.wait()
+        self.reset_election_timer()
 
-    def wait(self):
+    def reset_election_timer(self):
         self.set_timer("election", self.random.randint(300, 600) * MS)
 
-    def enter(self, term: int, role: str, vote: str = ""):
+    def enter_term(self, term: int, role: str, vote: str = ""):
         self.disk["term"], self.disk["vote"] = term, vote
         self.vote = vote
         self.waiting = {}
         self.become(role, term)
 
-    def ring(self, timer: str):
+    def on_timer(self, timer: str):
         if timer == "heartbeat":
             self.replicate()
             return
-        self.enter(self.term + 1, "candidate", vote=self.me)
+        self.enter_term(self.term + 1, "candidate", vote=self.me)
         self.votes = {self.me}
-        self.wait()
+        self.reset_election_timer()
         for peer in self.peers:
             self.send(peer, Ask(self.term, len(self.log) - 1, self.log[-1].term))
 
@@ -99,22 +97,22 @@ class Log(Replica):
         if message.term < self.term:
             return
         if message.term > self.term:
-            self.enter(message.term, "follower")
+            self.enter_term(message.term, "follower")
             self.stop_timer("heartbeat")
-            self.wait()
+            self.reset_election_timer()
         match message:
-            case Ask() if self.vote in ("", sender) and self.lacks_nothing(message):
+            case Ask() if self.vote in ("", sender) and self.is_up_to_date(message):
                 self.vote = self.disk["vote"] = sender
-                self.wait()
+                self.reset_election_timer()
                 self.send(sender, Vote(self.term))
             case Vote() if self.role == "candidate":
                 self.votes.add(sender)
                 if self.is_majority(self.votes):
-                    self.lead()
+                    self.become_leader()
             case Append():
                 self.become("follower", self.term, sender)
-                self.wait()
-                self.store(sender, message)
+                self.reset_election_timer()
+                self.append_entries(sender, message)
             case Appended() if self.role == "leader":
                 self.match_index[sender] = max(self.match_index[sender], message.index)
                 self.next_index[sender] = self.match_index[sender] + 1
@@ -126,16 +124,16 @@ class Log(Replica):
     def is_majority(self, replicas: set[str]) -> bool:
         return len(replicas) > len(self.members) // 2
 
-    def lacks_nothing(self, ask: Ask) -> bool:
-        """Raft §5.4.1: whoever gets a vote has everything that the voter has."""
+    def is_up_to_date(self, ask: Ask) -> bool:
+        """Return whether the candidate's log is at least as up to date as ours (Raft §5.4.1)."""
         return (ask.last_term, ask.last_index) >= (self.log[-1].term, len(self.log) - 1)
 
-    def lead(self):
+    def become_leader(self):
         self.become("leader", self.term, self.me)
         self.stop_timer("election")
         self.next_index = dict.fromkeys(self.peers, len(self.log))
         self.match_index = dict.fromkeys(self.peers, 0)
-        self.append(Entry(self.term))  # with it the entries of earlier terms are committed
+        self.append(Entry(self.term))  # a no-op, which commits the entries of earlier terms
 
     def append(self, entry: Entry):
         self.log.append(entry)
@@ -153,7 +151,7 @@ class Log(Replica):
         term = self.log[before].term
         self.send(peer, Append(self.term, before, term, entries, self.commit_index))
 
-    def store(self, leader: str, message: Append):
+    def append_entries(self, leader: str, message: Append):
         index = message.previous_index
         if index >= len(self.log) or self.log[index].term != message.previous_term:
             self.send(leader, Differs(self.term, min(index, len(self.log))))
@@ -168,7 +166,7 @@ class Log(Replica):
         self.send(leader, Appended(self.term, index))
 
     def commit(self):
-        """Commit what a majority has, up to an entry of this term (Raft §5.4.2)."""
+        """Advance the commit index to the last entry of this term on a majority (Raft §5.4.2)."""
         for index in range(len(self.log) - 1, self.commit_index, -1):
             have = {self.me} | {peer for peer in self.peers if self.match_index[peer] >= index}
             if self.is_majority(have) and self.log[index].term == self.term:
@@ -193,7 +191,7 @@ class Log(Replica):
         self.waiting[len(self.log)] = request
         self.append(Entry(self.term, request.key, request.value))
 
-    read = write  # a leader that was replaced can't commit, so it answers no reads
+    read = write  # a deposed leader cannot commit, so it serves no stale reads
 
 
 backend = make(Log)

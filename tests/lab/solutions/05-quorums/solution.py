@@ -1,14 +1,14 @@
-"""Quorums. Five replicas, and any of them takes any request."""
+"""Quorum replication on five replicas. Any replica can be the coordinator of a request."""
 
 from replication.promises import Promises
 from replication.replica import Record, Replica, Request, Value, make
 
-W = 3  # replicas that have a write on disk before it is acknowledged
-R = 3  # replicas that a read hears before it answers
+W = 3  # write quorum: replicas that store a write before it is acknowledged
+R = 3  # read quorum: replicas that reply before a read is answered
 
 
 class Store(Record):
-    """Keep this, and say so."""
+    """Write request from the coordinator: store this value and acknowledge it."""
 
     request: int
     key: str
@@ -16,50 +16,50 @@ class Store(Record):
 
 
 class Stored(Record):
-    """I have kept it."""
+    """Acknowledgement of a Store: the value, or a newer one, is on the sender's disk."""
 
     request: int
 
 
 class Ask(Record):
-    """What do you have?"""
+    """Read request from the coordinator: return the value of this key."""
 
     request: int
     key: str
 
 
 class Have(Record):
-    """This, or nothing."""
+    """Reply to Ask: the sender's value, or None if it has none."""
 
     request: int
     value: Value | None
 
 
 class Quorum(Replica):
-    """A read sees every write that was acknowledged before it."""
+    """A replica with overlapping quorums: a read sees every write acknowledged before it."""
 
     family = "leaderless"
     promises = Promises("R + W > N", n=5, r=R, w=W, durable=True, fresh=True)
 
     def start(self):
         self.values = dict(self.disk)
-        self.waiting = {}  # request id -> the request, who has answered, the newest value
+        self.waiting = {}  # request id -> the request, the replicas that replied, the newest value
 
-    def keep(self, key: str, value: Value):
-        """Take a value, unless this replica has a newer one."""
-        held = self.values.get(key)
-        if held is None or held.time_ns < value.time_ns:
+    def store(self, key: str, value: Value):
+        """Store a value, unless this replica has a newer one (last-write-wins)."""
+        stored = self.values.get(key)
+        if stored is None or stored.time_ns < value.time_ns:
             self.values[key] = self.disk[key] = value
 
     def write(self, request: Request):
-        """Acknowledge with `self.answer(request)`, once W replicas have it."""
-        self.keep(request.key, request.value)
+        """Coordinate a write: call `self.answer(request)` once W replicas have stored it."""
+        self.store(request.key, request.value)
         self.waiting[request.id] = request, {self.me}, None
         for peer in self.peers:
             self.send(peer, Store(request.id, request.key, request.value))
 
     def read(self, request: Request):
-        """Answer with `self.answer(request, value)`, once R replicas have said what they have."""
+        """Coordinate a read: call `self.answer(request, value)` once R replicas have replied."""
         self.waiting[request.id] = request, {self.me}, self.values.get(request.key)
         for peer in self.peers:
             self.send(peer, Ask(request.id, request.key))
@@ -67,16 +67,16 @@ class Quorum(Replica):
     def receive(self, sender: str, message: Record):
         match message:
             case Store():
-                self.keep(message.key, message.value)
+                self.store(message.key, message.value)
                 self.send(sender, Stored(message.request))
             case Ask():
                 self.send(sender, Have(message.request, self.values.get(message.key)))
             case Stored():
-                self.heard(sender, message.request, None, W)
+                self.on_reply(sender, message.request, None, W)
             case Have():
-                self.heard(sender, message.request, message.value, R)
+                self.on_reply(sender, message.request, message.value, R)
 
-    def heard(self, sender, number, value, enough):
+    def on_reply(self, sender, number, value, quorum):
         if number not in self.waiting:
             return
         request, heard, newest = self.waiting[number]
@@ -84,7 +84,7 @@ class Quorum(Replica):
         if value is not None and (newest is None or value.time_ns > newest.time_ns):
             newest = value
         self.waiting[number] = request, heard, newest
-        if len(heard) >= enough:
+        if len(heard) >= quorum:
             del self.waiting[number]
             self.answer(request, newest, counted=heard)
 

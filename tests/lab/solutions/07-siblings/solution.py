@@ -1,33 +1,33 @@
-"""Shopping carts. Any replica takes any request, and tells the others later."""
+"""Shopping carts with dotted version vectors. Any replica accepts writes and replicates later."""
 
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
 
-SHARE = 100 * MS  # between two messages with everything that a replica has
+SHARE_INTERVAL = 100 * MS  # how often a replica sends all its versions to its peers
 
 
 class Version(Record):
-    """A value, which write it was, and which writes its client had seen."""
+    """A value with its dotted version vector: the dot (`replica`, `number`) and `seen`."""
 
     value: Value
-    replica: str  # that took the write
-    number: int  # of this write, among those that the replica took for the key: 1, 2, ...
-    seen: dict[str, int]  # replica -> the highest number that the client had seen
+    replica: str  # the replica that accepted the write
+    number: int  # that replica's counter of writes to this key: 1, 2, ...
+    seen: dict[str, int]  # version vector: replica -> highest number that the client had seen
 
 
 class Share(Record):
-    """All versions that I have of this key."""
+    """Replication message: all versions of this key that the sender stores."""
 
     key: str
     versions: list[Version]
 
 
 class Carts(Replica):
-    """What nobody has seen, nobody replaces."""
+    """A replica that keeps concurrent writes as siblings."""
 
     family = "leaderless"
     promises = Promises(
-        "concurrent writes stay side by side until a client has seen them",
+        "concurrent writes are kept as siblings until a client merges them",
         keeps_siblings=True,
         supersedes=True,
         durable=True,
@@ -37,15 +37,15 @@ class Carts(Replica):
     def start(self):
         self.versions = {}
         for key in self.disk:
-            self.keep(key, list(self.disk[key]))
-        self.set_timer("share", SHARE)
+            self.save_versions(key, list(self.disk[key]))
+        self.set_timer("share", SHARE_INTERVAL)
 
-    def keep(self, key: str, versions: list[Version]):
+    def save_versions(self, key: str, versions: list[Version]):
         self.versions[key] = self.disk[key] = versions
-        self.values[key] = [each.value for each in versions]
+        self.values[key] = [version.value for version in versions]
 
     def read(self, request: Request):
-        """Answer with all siblings. The context comes back with the client's next write."""
+        """Return all siblings. The client sends the context back with its next write."""
         versions = self.versions.get(request.key, [])
         self.answer(request, self.values.get(request.key), context=seen(versions))
 
@@ -53,7 +53,7 @@ class Carts(Replica):
         versions = self.versions.get(request.key, [])
         number = seen(versions).get(self.me, 0) + 1
         new = Version(request.value, self.me, number, request.context or {})
-        self.keep(request.key, merge(versions, [new]))
+        self.save_versions(request.key, merge(versions, [new]))
         self.answer(request)
         self.share(request.key)
 
@@ -61,8 +61,8 @@ class Carts(Replica):
         for peer in self.peers:
             self.send(peer, Share(key, self.versions[key]))
 
-    def ring(self, timer: str):
-        self.set_timer("share", SHARE)
+    def on_timer(self, timer: str):
+        self.set_timer("share", SHARE_INTERVAL)
         for key in self.versions:
             self.share(key)
 
@@ -70,25 +70,25 @@ class Carts(Replica):
         versions = self.versions.get(message.key, [])
         merged = merge(versions, message.versions)
         if merged != versions:
-            self.keep(message.key, merged)
+            self.save_versions(message.key, merged)
 
 
 def seen(versions: list[Version]) -> dict[str, int]:
-    """Return what a client has seen when it has read these versions."""
-    found = {}
-    for each in versions:
-        for replica, number in [*each.seen.items(), (each.replica, each.number)]:
-            found[replica] = max(number, found.get(replica, 0))
-    return found
+    """Return the version vector that covers these versions: the context of a read."""
+    known = {}
+    for version in versions:
+        for replica, number in [*version.seen.items(), (version.replica, version.number)]:
+            known[replica] = max(number, known.get(replica, 0))
+    return known
 
 
 def merge(mine: list[Version], others: list[Version]) -> list[Version]:
-    """Return the versions of both that no other one has replaced."""
-    found = {(each.replica, each.number): each for each in [*mine, *others]}
+    """Return the versions from both lists that no other version supersedes."""
+    known = {(version.replica, version.number): version for version in [*mine, *others]}
     return [
-        each
-        for (replica, number), each in sorted(found.items())
-        if not any(other.seen.get(replica, 0) >= number for other in found.values())
+        version
+        for (replica, number), version in sorted(known.items())
+        if not any(other.seen.get(replica, 0) >= number for other in known.values())
     ]
 
 

@@ -1,17 +1,17 @@
-"""Sloppy quorums. Each key has three homes, and others stand in for those that are silent."""
+"""Sloppy quorums, hinted handoff and read repair. Each key has a preference list of three nodes."""
 
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
 
-N = 3  # homes of each key
-W = 2  # replicas that have a write on disk before it is acknowledged
-R = 2  # homes that a read hears before it answers
-PATIENCE = 50 * MS  # how long a write waits for a home until another replica stands in
-HAND_OFF = 200 * MS  # between two attempts to bring home what was kept for others
+N = 3  # home nodes of each key: the length of its preference list
+W = 2  # write quorum: nodes that store a write, or a hint, before it is acknowledged
+R = 2  # read quorum: home nodes that reply before a read is answered
+FALLBACK_TIMEOUT = 50 * MS  # a write waits this long for a home node, then uses a fallback node
+HANDOFF_INTERVAL = 200 * MS  # time between two attempts to hand off the hints
 
 
 class Store(Record):
-    """Keep this for ``home``, be it yourself or another, and say so."""
+    """Write request: store this value, or a hint if `home` is another node, and acknowledge it."""
 
     request: int
     key: str
@@ -20,63 +20,63 @@ class Store(Record):
 
 
 class Stored(Record):
-    """I have kept it."""
+    """Acknowledgement of a Store: the value for node `home` is on the sender's disk."""
 
     request: int
     home: str
 
 
 class Ask(Record):
-    """What do you have?"""
+    """Read request from the coordinator: return the value of this key."""
 
     request: int
     key: str
 
 
 class Have(Record):
-    """This, or nothing."""
+    """Reply to Ask: the sender's value, or None if it has none."""
 
     request: int
     value: Value | None
 
 
 class Bring(Record):
-    """You are a home of this key and may have missed this value."""
+    """Hinted handoff or read repair: a value that the receiving home node may have missed."""
 
     key: str
     value: Value
 
 
 class Brought(Record):
-    """I have it now."""
+    """Acknowledgement of a Bring: the home node has this value or a newer one."""
 
     key: str
     value: Value
 
 
-def in_order(key: str, members: tuple[str, ...]) -> tuple[str, ...]:
-    """Return all replicas: first the homes of the key, then those that stand in for them."""
+def ring_order(key: str, members: tuple[str, ...]) -> tuple[str, ...]:
+    """Return all nodes in ring order: the key's preference list, then its fallback nodes."""
     first = sum(key.encode()) % len(members)
     return members[first:] + members[:first]
 
 
 class Repair(Replica):
-    """Writes go on, and replicas become equal later."""
+    """A replica that accepts writes while home nodes are down, and repairs them later."""
 
     family = "leaderless"
-    promises = Promises("replicas become equal", n=N, durable=True, converges=True)
+    promises = Promises("replicas converge", n=N, durable=True, converges=True)
 
     def start(self):
         self.values = self.disk.get("values", {})
-        self.hints = self.disk.get("hints", {})  # "home key" -> the value that is kept for it
-        self.waiting = {}  # request id -> the request, and home -> what it has
-        self.set_timer("hand off", HAND_OFF)
+        self.hints = self.disk.get("hints", {})  # "home key" -> the value to hand off
+        self.waiting = {}  # request id -> (request, reply by home node)
+        self.set_timer("handoff", HANDOFF_INTERVAL)
 
-    def homes(self, key: str) -> tuple[str, ...]:
-        return in_order(key, self.members)[:N]
+    def preference_list(self, key: str) -> tuple[str, ...]:
+        return ring_order(key, self.members)[:N]
 
-    def tell(self, replica: str, message: Record):
-        """Send a message, and take it at once if it is for this replica."""
+    def send_or_deliver(self, replica: str, message: Record):
+        """Send a message, or handle it immediately if it is addressed to this replica."""
         if replica == self.me:
             self.receive(self.me, message)
         else:
@@ -84,73 +84,73 @@ class Repair(Replica):
 
     def write(self, request: Request):
         self.waiting[request.id] = request, {}
-        self.set_timer(f"{request.id}", PATIENCE)
-        for home in self.homes(request.key):
-            self.tell(home, Store(request.id, request.key, request.value, home))
+        self.set_timer(f"{request.id}", FALLBACK_TIMEOUT)
+        for home in self.preference_list(request.key):
+            self.send_or_deliver(home, Store(request.id, request.key, request.value, home))
 
     def read(self, request: Request):
         self.waiting[request.id] = request, {}
-        for home in self.homes(request.key):
-            self.tell(home, Ask(request.id, request.key))
+        for home in self.preference_list(request.key):
+            self.send_or_deliver(home, Ask(request.id, request.key))
 
-    def ring(self, timer: str):
-        if timer == "hand off":
-            self.set_timer("hand off", HAND_OFF)
-            for place, value in self.hints.items():
-                home, key = place.split()
+    def on_timer(self, timer: str):
+        if timer == "handoff":
+            self.set_timer("handoff", HANDOFF_INTERVAL)
+            for slot, value in self.hints.items():
+                home, key = slot.split()
                 self.send(home, Bring(key, value))
             return
-        request, heard = self.waiting.pop(int(timer))
-        silent = [home for home in self.homes(request.key) if home not in heard]
+        request, replies = self.waiting.pop(int(timer))
+        silent = [home for home in self.preference_list(request.key) if home not in replies]
         if silent:
-            self.waiting[request.id] = request, heard
-        for home, other in zip(silent, in_order(request.key, self.members)[N:], strict=False):
-            self.tell(other, Store(request.id, request.key, request.value, home))
+            self.waiting[request.id] = request, replies
+        for home, other in zip(silent, ring_order(request.key, self.members)[N:], strict=False):
+            self.send_or_deliver(other, Store(request.id, request.key, request.value, home))
 
     def receive(self, sender: str, message: Record):
         match message:
             case Store():
                 if message.home == self.me:
-                    self.keep(self.values, message.key, message.value)
+                    self.store(self.values, message.key, message.value)
                 else:
-                    self.keep(self.hints, f"{message.home} {message.key}", message.value)
-                self.tell(sender, Stored(message.request, message.home))
+                    self.store(self.hints, f"{message.home} {message.key}", message.value)
+                self.send_or_deliver(sender, Stored(message.request, message.home))
             case Ask():
-                self.tell(sender, Have(message.request, self.values.get(message.key)))
+                self.send_or_deliver(sender, Have(message.request, self.values.get(message.key)))
             case Stored() if message.request in self.waiting:
-                request, heard = self.waiting[message.request]
-                heard[message.home] = request.value
-                if len(heard) >= W:
+                request, replies = self.waiting[message.request]
+                replies[message.home] = request.value
+                if len(replies) >= W:
                     self.answer(request)
             case Have() if message.request in self.waiting:
-                request, heard = self.waiting[message.request]
-                heard[sender] = message.value
-                if len(heard) >= R:
-                    self.finish(request, heard)
+                request, replies = self.waiting[message.request]
+                replies[sender] = message.value
+                if len(replies) >= R:
+                    self.finish_read(request, replies)
             case Bring():
-                self.keep(self.values, message.key, message.value)
-                self.tell(sender, Brought(message.key, message.value))
+                self.store(self.values, message.key, message.value)
+                self.send_or_deliver(sender, Brought(message.key, message.value))
             case Brought():
-                place = f"{sender} {message.key}"
-                if self.hints.get(place) == message.value:
-                    del self.hints[place]
+                slot = f"{sender} {message.key}"
+                if self.hints.get(slot) == message.value:
+                    del self.hints[slot]
                     self.disk["hints"] = self.hints
 
-    def keep(self, kept: dict[str, Value], place: str, value: Value):
-        """Take a value, unless there is a newer one."""
-        if place not in kept or kept[place].time_ns < value.time_ns:
-            kept[place] = value
+    def store(self, table: dict[str, Value], slot: str, value: Value):
+        """Store a value, unless a newer one is already stored (last-write-wins)."""
+        if slot not in table or table[slot].time_ns < value.time_ns:
+            table[slot] = value
             self.disk["values"], self.disk["hints"] = self.values, self.hints
 
-    def finish(self, request: Request, heard: dict[str, Value | None]):
-        """Answer a read with the newest value, and bring it to the homes that lack it."""
-        newest = max(filter(None, heard.values()), key=lambda value: value.time_ns, default=None)
-        self.answer(request, newest, counted=heard)
-        for home, value in heard.items():
+    def finish_read(self, request: Request, replies: dict[str, Value | None]):
+        """Answer a read with the newest value, and repair the home nodes that lack it."""
+        newest = max(filter(None, replies.values()), key=lambda value: value.time_ns, default=None)
+        self.answer(request, newest, counted=replies)
+        for home, value in replies.items():
             if value != newest:
-                heard[home] = newest
-                self.tell(home, Bring(request.key, newest))
-        if len(heard) == N:
+                replies[home] = newest
+                self.send_or_deliver(home, Bring(request.key, newest))
+        if len(replies) == N:
             del self.waiting[request.id]
 
 

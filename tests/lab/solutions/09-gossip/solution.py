@@ -1,4 +1,4 @@
-"""Trees and rumours. Every replica takes any write, and the others hear of it later."""
+"""Gossip and Merkle tree anti-entropy. Any replica accepts writes, and the others converge."""
 
 from functools import cache
 from hashlib import sha256
@@ -6,27 +6,27 @@ from hashlib import sha256
 from replication.promises import Promises
 from replication.replica import MS, Record, Replica, Request, Value, make
 
-FEW = 3  # peers that are told of a write
-COMPARE = 100 * MS  # between two comparisons with a peer
-LEAVES = 16  # of the tree: 16 to 31. Above them 8 to 15, and so on up to the root, which is 1
+FANOUT = 3  # number of peers to which a replica gossips a new write
+ANTI_ENTROPY_INTERVAL = 100 * MS  # time between two Merkle tree comparisons with a peer
+LEAVES = 16  # tree nodes 16 to 31; their parents are 8 to 15, and so on up to the root, node 1
 
 
 class Rumour(Record):
-    """Have you heard? This was written."""
+    """Gossip message that announces one write."""
 
     key: str
     value: Value
 
 
 class Digest(Record):
-    """All I have below this node of the tree comes to this."""
+    """Anti-entropy message: the sender's hash of all data below this node of the Merkle tree."""
 
     node: int
     digest: str
 
 
 class Values(Record):
-    """This is all I have below this leaf of the tree."""
+    """Anti-entropy message: all values that the sender stores in this leaf of the Merkle tree."""
 
     leaf: int
     values: dict[str, Value]
@@ -39,24 +39,24 @@ def leaf_of(key: str) -> int:
 
 
 def digest_of(*parts: object) -> str:
-    """Return a short text: the same for the same parts, and another one for others."""
+    """Return a short hash of `parts`."""
     return sha256(repr(parts).encode()).hexdigest()[:8]
 
 
 class Gossip(Replica):
-    """Replicas tell each other what they have, and become equal."""
+    """A replica that converges with its peers through gossip and anti-entropy."""
 
     family = "leaderless"
-    promises = Promises("replicas become equal", durable=True, converges=True)
+    promises = Promises("replicas converge", durable=True, converges=True)
 
     def start(self):
         self.values = dict(self.disk)
-        self.set_timer("compare", COMPARE)
+        self.set_timer("anti-entropy", ANTI_ENTROPY_INTERVAL)
 
-    def keep(self, key: str, value: Value) -> bool:
-        """Take a value; return False if it is no news."""
-        held = self.values.get(key)
-        if held is not None and (held.time_ns, held.writer) >= (value.time_ns, value.writer):
+    def store(self, key: str, value: Value) -> bool:
+        """Store a value; return False if this replica already has it or a newer one."""
+        stored = self.values.get(key)
+        if stored is not None and (stored.time_ns, stored.writer) >= (value.time_ns, value.writer):
             return False
         self.values[key] = self.disk[key] = value
         return True
@@ -65,43 +65,43 @@ class Gossip(Replica):
         self.answer(request, self.values.get(request.key))
 
     def write(self, request: Request):
-        self.learn(request.key, request.value)
+        self.store_and_gossip(request.key, request.value)
         self.answer(request)
 
-    def learn(self, key: str, value: Value):
-        """Take a value, and tell a few peers if it is news."""
-        if self.keep(key, value):
-            for peer in self.random.sample(self.peers, FEW):
+    def store_and_gossip(self, key: str, value: Value):
+        """Store a value, and gossip it to a few peers if it is new."""
+        if self.store(key, value):
+            for peer in self.random.sample(self.peers, FANOUT):
                 self.send(peer, Rumour(key, value))
 
-    def below(self, leaf: int) -> dict[str, Value]:
-        """Return all values of a leaf."""
+    def leaf_values(self, leaf: int) -> dict[str, Value]:
+        """Return all values in a leaf of the Merkle tree."""
         return {key: self.values[key] for key in sorted(self.values) if leaf_of(key) == leaf}
 
     def digest(self, node: int) -> str:
-        """Return the digest of everything below a node of the tree."""
+        """Return the hash of all data below a node of the Merkle tree."""
         if node >= LEAVES:
-            return digest_of(self.below(node))
+            return digest_of(self.leaf_values(node))
         return digest_of(self.digest(2 * node), self.digest(2 * node + 1))
 
-    def ring(self, timer: str):
-        self.set_timer("compare", COMPARE)
+    def on_timer(self, timer: str):
+        self.set_timer("anti-entropy", ANTI_ENTROPY_INTERVAL)
         self.send(self.random.choice(self.peers), Digest(1, self.digest(1)))
 
     def receive(self, sender: str, message: Record):
         match message:
             case Rumour():
-                self.learn(message.key, message.value)
+                self.store_and_gossip(message.key, message.value)
             case Digest() if message.digest != self.digest(message.node):
                 if message.node >= LEAVES:
-                    self.send(sender, Values(message.node, self.below(message.node)))
+                    self.send(sender, Values(message.node, self.leaf_values(message.node)))
                     return
                 for node in (2 * message.node, 2 * message.node + 1):
                     self.send(sender, Digest(node, self.digest(node)))
             case Values():
                 for key, value in message.values.items():
-                    self.keep(key, value)
-                mine = self.below(message.leaf)
+                    self.store(key, value)
+                mine = self.leaf_values(message.leaf)
                 if mine != message.values:
                     self.send(sender, Values(message.leaf, mine))
 

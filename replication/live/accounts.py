@@ -13,10 +13,10 @@ ACCOUNTS = ("Ann", "Bob", "Eve", "Joe")
 
 @dataclass(frozen=True, slots=True)
 class Accounts(Transfers):
-    """Transfers between a few people."""
+    """A transfer workload between four named accounts."""
 
     def key_names(self) -> tuple[str, ...]:
-        """See ``DrawnWorkload``."""
+        """Return the account names, which are the keys of this workload."""
         return ACCOUNTS
 
 
@@ -28,7 +28,7 @@ class Money:
     _reads: dict[str, list[Operation]] = field(default_factory=dict)  # of a client's transaction
 
     def asked(self, body: RequestBody) -> None:
-        """Note what a client asks to write, before any node holds it."""
+        """Record the balances in a write request, before any node stores them."""
         match body:
             case storage_pb2.TransactRequest():
                 values = [write.value for write in body.writes]

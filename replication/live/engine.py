@@ -47,7 +47,7 @@ class Engine:
         self._show: Stage | None = None
 
     def close(self) -> None:
-        """End the show."""
+        """Stop the running clusters, if any."""
         if self._show is not None:
             self._show.close()
             self._show = None
@@ -63,7 +63,7 @@ class Engine:
                 case {"do": [*command]} if self._show:
                     self._show.do(command)
                 case _:
-                    return {"error": "this page asks for something that is not there"}
+                    return {"error": "invalid request: expected open, or run or do after open"}
             return self._told(self._show)
         except ConfigError as error:
             return {"error": "\n".join(error.problems)}

@@ -26,11 +26,11 @@ NEAR_NS = MILLISECOND_NS
 AFTER_NS = 100 * MILLISECOND_NS
 PARTS_MAX = 5  # entries shown per field: that of the key, and the last ones
 BEGINNING = (
-    "One moment before the wrong answer. ◀ and ▶ go step by step. Press a replica for its fields, "
-    "or a message to drop or delay it."
+    "Paused just before the incorrect response. Step with ◀ and ▶. Click a replica to see its "
+    "state, or a message to drop or delay it."
 )
 
-CHANGED = "You have changed what happens from here on. Does it still go wrong?"
+CHANGED = "You have changed the run from this point on. Does it still fail?"
 
 
 @dataclass(frozen=True)

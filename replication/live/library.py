@@ -25,7 +25,7 @@ LEADERLESS = "cluster.leaderless="
 Systems: TypeAlias = Mapping[str, Mapping[str, Sequence[str]]]  # settings, by family and title
 
 OWN = ("raft", "sharded", "multi_leader", "primary_backup", "dynamo")
-# So that each of the keys on the page has a range of its own.
+# Gives each key on the page its own range.
 RANGES = "leader.sharded.split_at=k0002,k0003,k0004"
 VARIANTS = (  # of primary_backup
     ("Primary-backup, asynchronous", "leader.primary_backup.mode=async"),
@@ -34,7 +34,7 @@ VARIANTS = (  # of primary_backup
 
 
 class Installed:
-    """The scenarios of this machine, with any setting."""
+    """Loads plans from the installed scenario files, with any setting overrides."""
 
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
         """Return the plan of a scenario, or of its first variant."""
@@ -55,7 +55,7 @@ class Installed:
 
     @property
     def questions(self) -> Mapping[str, str]:
-        """The question of each scenario."""
+        """The question that each scenario answers, by scenario name."""
         from replication.plan.load import list_scenarios
 
         return {scenario.name: scenario.question for scenario in list_scenarios()}
@@ -89,7 +89,7 @@ class Packed:
     def read(cls, raw: bytes) -> "Packed":
         """Invert ``__bytes__``. The data is trusted: it is served from the page's own folder."""
         packed = pickle.loads(raw)
-        assert isinstance(packed, cls), "it was packed by the same version"
+        assert isinstance(packed, cls), "the plans were packed by the same version"
         return packed
 
     def __bytes__(self) -> bytes:
@@ -98,7 +98,7 @@ class Packed:
     def plan(self, name: str, settings: Sequence[str], seed: int | None = None) -> Plan:
         """Return a plan with overrides applied; each value is a number, a word, true or false."""
         if name not in self.plans:
-            raise ConfigError([f'there is no scenario "{name}" on this page'])
+            raise ConfigError([f'this page does not include the scenario "{name}"'])
         plan = self.plans[name]
         for override in settings:
             plan = self._changed(plan, override)
@@ -124,7 +124,7 @@ class Packed:
                 settings = replace(choice.settings, **{name: _like(before, text)})
                 changed = replace(choice, settings=settings)
                 return replace(plan, backends={**plan.backends, family: changed})
-        raise ConfigError([f"{override}: this page cannot set that; `replication live` can"])
+        raise ConfigError([f"{override}: an exported page cannot set this; run `replication live`"])
 
 
 Library: TypeAlias = Installed | Packed
@@ -135,7 +135,7 @@ def _like(before: Any, text: str) -> Any:
     try:
         return text == "true" if isinstance(before, bool) else type(before)(text)
     except ValueError:
-        raise ConfigError([f"{text} is no value like {before}"]) from None
+        raise ConfigError([f"invalid value {text}, expected one like {before}"]) from None
 
 
 def pack(library: Library, lesson: Plan | None = None, called: str = "") -> Packed:

@@ -51,7 +51,7 @@ class _Key:
 
 
 class Losses:
-    """Checks one cluster while it runs."""
+    """Detects lost writes and stale reads in one cluster while it runs."""
 
     def __init__(self, promises: Promises, *, updates: bool) -> None:
         """``updates`` is True if the workload is read-modify-write."""
@@ -65,7 +65,7 @@ class Losses:
         self._leader: tuple[int, NodeId] = (0, "")  # the latest, with its term
 
     def leads(self, node: NodeId, term: int) -> None:
-        """Note a leader; one of an earlier term has been replaced."""
+        """Record a leader, unless a leader of a later term is already known."""
         if term >= self._leader[0] and self._leader != (term, node):
             self._leader = term, node
             for key in self._keys.values():

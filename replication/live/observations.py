@@ -27,13 +27,13 @@ _WRITE = re.compile(r"\b(?:[0-9a-f]{4}-)?c(\d+):(\d+)\b")
 _PREFIX = re.compile(r"^[0-9a-f]{4}-(?=c\d)")
 _DOT = re.compile(r" \(n\d+#\w+:\d+\)")  # the dot of a version
 _KEY = re.compile(r"\bk(\d{4})\b")
-HAPPENED = {"kill": "{} died", "pause": "{} is paused", "clock": "the clock of {} is wrong"}
+HAPPENED = {"kill": "{} crashed", "pause": "{} is paused", "clock": "the clock of {} is skewed"}
 HAPPENED |= {
     "stop": "{} was shut down",
-    "loss": "messages of {} get lost",
-    "delay": "messages of {} are late",
-    "jitter": "messages of {} are late",
-    "duplicate": "messages of {} come twice",
+    "loss": "messages of {} are dropped",
+    "delay": "messages of {} are delayed",
+    "jitter": "messages of {} are delayed",
+    "duplicate": "messages of {} are duplicated",
 }
 UNKNOWN = ("", 0, "", 0)
 OFF = ("down", "paused")  # shown instead of a role
@@ -94,7 +94,7 @@ class Facts:
         """Emit a fault; ``otherwise`` describes it if its kind is not in ``HAPPENED``."""
         description = HAPPENED.get(kind, otherwise).format(phrases.listed(nodes) if nodes else "")
         if len(sides) > 1:
-            description = "the network is cut"
+            description = "the network is partitioned"
         self.tell(
             "fault", time_ns, number=number, kind=kind, nodes=nodes, sides=sides, words=description
         )
@@ -189,15 +189,15 @@ class Facts:
         """Emit the loss of an acknowledged write."""
         value = "" if write.kind is OperationKind.DELETE else self._value(write.write_id or "")
         discarded = self._losses.is_discarded(write)
-        fate = "last-write-wins discarded it" if discarded else "it is gone"
-        description = f"was told ok for {value}, and {fate}"
+        fate = "last-write-wins discarded it" if discarded else "it is lost"
+        description = f"had its write of {value} acknowledged, but {fate}"
         self.tell(
             "event",
             time_ns,
             n=client_name(write.client),
             kind="write_lost",
             key=thing(write.key),
-            words=description if value else "was told ok for a delete, and the value is back",
+            words=description if value else "had a delete acknowledged, but the value is back",
             value=value,
             since=write.complete_ns,
             discarded=discarded,
@@ -279,23 +279,23 @@ def colour(write_id: str) -> str:
     """
     match = _WRITE.fullmatch(write_id)
     if match is None:
-        return "by hand"
+        return "manual"
     return VALUES[(int(match[2]) // 2 * 3 + int(match[1]) * 4) % len(VALUES)]
 
 
 def client_name(name: str) -> str:
-    """Return "c2" for 1f3a-c2."""
+    """Return a client's name without the prefix used on real clusters: "c2" for "1f3a-c2"."""
     return _PREFIX.sub("", name)
 
 
 def thing(key: str) -> str:
-    """Return "cart" for k0001."""
+    """Return the label that the page shows for a key: "cart" for "k0001"."""
     match = _KEY.fullmatch(key)
     rank = int(match[1]) if match else 0
     return KEYS[rank - 1] if 0 < rank <= len(KEYS) else key
 
 
 def named(words: str, value: Callable[[str], str] = colour) -> str:
-    """Return a sentence with the names of keys and writes replaced."""
+    """Return the text with its keys and write ids replaced by the page's labels."""
     words = _KEY.sub(lambda match: thing(match[0]), _DOT.sub("", words))
     return _WRITE.sub(lambda match: value(match[0]), words)

@@ -34,7 +34,7 @@ TYPES: Final = {
 LOOPBACK: Final = ("127.0.0.1", "localhost", "[::1]")
 QUESTION_BYTES_MAX: Final = 1 << 20
 ESTABLISHED: Final = "01"  # connection state in /proc/net/tcp
-NO_KEY: Final = b"This page needs the key in the address that `replication live` printed."
+NO_KEY: Final = b"Missing key: open the full URL that `replication live` printed."
 SHOWS_MAX: Final = 4  # pages open at once; the least recently used one is evicted
 
 
@@ -98,7 +98,7 @@ class Server(ThreadingHTTPServer):
         with self._busy:
             if page not in self._engines:
                 if not isinstance(question, dict) or "open" not in question:
-                    return {"error": "Another page has taken over. Reload this one to go on here."}
+                    return {"error": "Another page has taken over. Reload this page to continue."}
                 while len(self._engines) >= self._shows_max:
                     self._engines.popitem(last=False)[1].close()
                 self._engines[page] = Engine(Installed(), self._real, self._failure)
@@ -106,7 +106,7 @@ class Server(ThreadingHTTPServer):
             return self._engines[page].answer(question)
 
     def server_close(self) -> None:
-        """End every show."""
+        """Close the socket and stop the clusters of every page."""
         super().server_close()
         with self._busy:
             for engine in self._engines.values():
@@ -131,7 +131,7 @@ class Handler(BaseHTTPRequestHandler):
             self._hand_key()
             return
         if "/" in name or kind is None or not (PAGE / name).is_file():
-            self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"There is no such page.")
+            self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"Page not found.")
             return
         self._send(HTTPStatus.OK, kind, (PAGE / name).read_bytes())
 
@@ -141,7 +141,7 @@ class Handler(BaseHTTPRequestHandler):
             return
         size = int(self.headers.get("Content-Length") or 0)
         if urlsplit(self.path).path != "/engine" or not 0 < size <= QUESTION_BYTES_MAX:
-            self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"Questions go to /engine.")
+            self._send(HTTPStatus.NOT_FOUND, TYPES["html"], b"POST a JSON body to /engine.")
             return
         if not self._has_key(self.headers.get("X-Key", "")):
             self.close_connection = True  # the request body is left unread
@@ -150,7 +150,9 @@ class Handler(BaseHTTPRequestHandler):
         try:
             question = json.loads(self.rfile.read(size))
         except ValueError:
-            self._send(HTTPStatus.BAD_REQUEST, TYPES["html"], b"That is no JSON.")
+            self._send(
+                HTTPStatus.BAD_REQUEST, TYPES["html"], b"The request body is not valid JSON."
+            )
             return
         answer = self.server.answer(self.headers.get("X-Page", ""), question)
         body = json.dumps(answer, separators=(",", ":")).encode()
@@ -163,7 +165,7 @@ class Handler(BaseHTTPRequestHandler):
         if host in LOOPBACK and ours:
             return True
         self.close_connection = True
-        self._send(HTTPStatus.FORBIDDEN, TYPES["html"], b"Only for pages of this machine.")
+        self._send(HTTPStatus.FORBIDDEN, TYPES["html"], b"Only local pages are allowed.")
         return False
 
     def _has_key(self, *keys: str) -> bool:

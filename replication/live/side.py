@@ -93,7 +93,7 @@ class Side:
         return self._execution.nemesis.in_force()
 
     def begin(self) -> None:
-        """Start the cluster, and go on to the start of the load."""
+        """Start the cluster, and advance to the start of the load."""
         while not self._execution.history.load_start_ns:
             if self.problem:
                 return
@@ -184,7 +184,7 @@ class Side:
 
     def asked(self, client: str, node: NodeId, body: RequestBody, at_ns: int | None) -> None:
         """Emit a fact for a client's request."""
-        assert not isinstance(body, control_pb2.CommandRequest), "clients give no commands"
+        assert not isinstance(body, control_pb2.CommandRequest), "clients send no admin commands"
         if self._money is not None:
             self._money.asked(body)
         kind = "read" if isinstance(body, storage_pb2.GetRequest) else "write"
@@ -238,7 +238,7 @@ class Side:
         elif node.paused:
             self._facts.off(now_ns, name, "paused")
         elif self._facts.role(name) in ("", *OFF):
-            assert node.core is not None, "a living node has a core"
+            assert node.core is not None, "a running node has a core"
             self._facts.status(now_ns, name, node.core.status())
 
     def _look_at_faults(self) -> None:

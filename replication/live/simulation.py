@@ -60,7 +60,7 @@ class Show:
         families: Sequence[Family] = tuple(Family),
         eyes: Eyes | None = None,
     ) -> None:
-        """Replay ``log`` and go on to ``until_ns``."""
+        """Replay ``log`` and advance to ``until_ns``."""
         self.plan = plan
         self.log: list[Moment] = []
         self.sides: dict[Family, Side] = {}
@@ -118,11 +118,11 @@ class Show:
         match command:
             case ["kill" | "pause" as kind, str(node)]:
                 if self._off(node):
-                    raise Refused(f"{node} is off already")
+                    raise Refused(f"{node} is already down or paused")
                 self._strike(FaultKind(kind), node)
             case ["start", str(node)]:
                 if not (off := self._off(node)):
-                    raise Refused(f"{node} runs")
+                    raise Refused(f"{node} is already running")
                 self._heal(off)
             case ["clock", str(node)]:
                 self._strike(FaultKind.CLOCK, node, clock=ClockFault(CLOCK_OFFSET_NS))
@@ -136,13 +136,14 @@ class Show:
             case ["heal"]:
                 self._heal(self._in_force(*FaultKind))
             case _:
-                raise Refused(f"{list(command)} is no command for {', '.join(self.plan.nodes)}")
+                nodes = ", ".join(self.plan.nodes)
+                raise Refused(f"invalid command {list(command)} for nodes {nodes}")
         self.log.append((self._now_ns, list(command)))
 
     def _off(self, node: str) -> list[int]:
         """Return the faults that keep a node from running."""
         if node not in self.plan.nodes:
-            raise Refused(f"there is no {node}")
+            raise Refused(f"unknown node {node}")
         return self._in_force(*OFF, node=node)
 
     def _in_force(self, *kinds: FaultKind, node: str = ALL) -> list[int]:

@@ -30,7 +30,7 @@ for name in own:
     importlib.import_module(name)
 if "msgspec" in sys.modules:
     sys.exit("msgspec")
-packages = {"google", "leader", "leaderless", "replication", *(each.split(".")[0] for each in own)}
+packages = {"google", "leader", "leaderless", "replication", *(name.split(".")[0] for name in own)}
 for name, module in sorted(sys.modules.items()):
     if name.split(".")[0] in packages:
         if getattr(module, "__file__", None):
@@ -56,8 +56,9 @@ def export(
     if not remote and not (Path(pyodide) / PYODIDE[0]).is_file():
         raise ConfigError(
             [
-                f"{pyodide}: there is no {PYODIDE[0]}. The site needs Pyodide, which is Python for "
-                "browsers: `npm install pyodide` gets it, and --pyodide says where it is"
+                f"{pyodide}: {PYODIDE[0]} is missing. The site needs Pyodide (Python for "
+                "browsers): "
+                "run `npm install pyodide`, and pass its folder with --pyodide"
             ]
         )
     folder.mkdir(parents=True, exist_ok=True)
@@ -101,8 +102,8 @@ def _modules(backends: Sequence[str]) -> bytes:
             raise ConfigError([listed.stderr.strip()])
         raise ConfigError(
             [
-                f"{' and '.join(backends)}: a Replica needs msgspec, which this page cannot bring "
-                "into a browser. `replication live` without --export shows it"
+                f"{' and '.join(backends)}: a Replica needs msgspec, which an exported page cannot "
+                "load. Run `replication live` without --export"
             ]
         )
     packed = BytesIO()

@@ -1,4 +1,4 @@
-"""``replication live``: what a page is told, and who may ask."""
+"""``replication live``: the engine's responses, and the server's access control."""
 
 import gc
 import json
@@ -45,16 +45,16 @@ INSTALLED = Installed()
 
 
 class Page:
-    """Asks as a page does, and keeps what it is told."""
+    """Sends requests as the page does, and collects the facts in the responses."""
 
     engines: ClassVar[list[Engine]] = []
 
-    def __init__(self, library: Library = INSTALLED, **what: Any) -> None:
+    def __init__(self, library: Library = INSTALLED, **options: Any) -> None:
         self.engine = Engine(library)
         self.engines.append(self.engine)
         self.facts: dict[str, list[dict[str, Any]]] = {side: [] for side in SIDES}
-        self.log = what.get("log", [])
-        self.opened = self.ask({"open": what})
+        self.log = options.get("log", [])
+        self.opened = self.ask({"open": options})
 
     def ask(self, question: dict[str, Any]) -> dict[str, Any]:
         answer = self.engine.answer(question)
@@ -73,14 +73,14 @@ class Page:
         return answer
 
     def leader(self) -> str:
-        roles = (each for each in self.facts["leader"] if each["f"] == "node")
-        return str([each["n"] for each in roles if each["role"] == "leader"][-1])
+        roles = (fact for fact in self.facts["leader"] if fact["f"] == "node")
+        return str([fact["n"] for fact in roles if fact["role"] == "leader"][-1])
 
-    def told(self, side: str, fact: str, **fields: Any) -> list[dict[str, Any]]:
+    def find_facts(self, side: str, fact_type: str, **fields: Any) -> list[dict[str, Any]]:
         return [
-            each
-            for each in self.facts[side]
-            if each["f"] == fact and all(each[name] == value for name, value in fields.items())
+            fact
+            for fact in self.facts[side]
+            if fact["f"] == fact_type and all(fact[name] == value for name, value in fields.items())
         ]
 
 
@@ -92,8 +92,8 @@ def _closed() -> Iterator[None]:
 
 
 @pytest.fixture(scope="module")
-def broken() -> Page:
-    """The leader's node dies and comes back; then the network is cut and mended."""
+def faulted_page() -> Page:
+    """A run in which the leader crashes and restarts, and then a network partition heals."""
     page = Page(seed=1)
     page.run(500)
     node = page.leader()
@@ -108,49 +108,56 @@ def broken() -> Page:
     return page
 
 
-def waits(page: Page, side: str) -> int:
-    """Return the longest time that no write was acknowledged."""
-    times = [each["t"] for each in page.told(side, "ended", what="write", outcome="ok")]
+def longest_write_gap(page: Page, side: str) -> int:
+    """Return the longest interval without an acknowledged write."""
+    times = [fact["t"] for fact in page.find_facts(side, "ended", what="write", outcome="ok")]
     return max(later - earlier for earlier, later in pairwise(times))
 
 
-def test_one_kill_stops_the_side_with_a_leader_and_not_the_other(broken: Page) -> None:
-    assert len({each["n"] for each in broken.told("leader", "event", kind="elected")}) >= 2
-    assert waits(broken, "leader") > waits(broken, "leaderless")
+def test_one_crash_stalls_the_leader_side_longer(faulted_page: Page) -> None:
+    assert (
+        len({fact["n"] for fact in faulted_page.find_facts("leader", "event", kind="elected")}) >= 2
+    )
+    assert longest_write_gap(faulted_page, "leader") > longest_write_gap(faulted_page, "leaderless")
 
 
-def test_both_sides_of_a_cut_go_on_and_hold_two_values_of_one_cart(broken: Page) -> None:
-    held = broken.told("leaderless", "holds", key="cart")
-    assert max(len(each["values"]) for each in held) == 2
-    assert max(len(each["values"]) for each in broken.told("leader", "holds")) == 1
+def test_partition_creates_siblings_only_on_the_leaderless_side(faulted_page: Page) -> None:
+    stored = faulted_page.find_facts("leaderless", "holds", key="cart")
+    assert max(len(fact["values"]) for fact in stored) == 2
+    assert max(len(fact["values"]) for fact in faulted_page.find_facts("leader", "holds")) == 1
 
 
-def test_messages_have_an_arrival_unless_they_are_lost(broken: Page) -> None:
+def test_messages_have_an_arrival_unless_they_are_lost(faulted_page: Page) -> None:
     for side in SIDES:
-        sent = broken.told(side, "sent")
-        assert all(each["at"] is None or each["at"] >= each["t"] for each in sent)
-        assert any(each["at"] is None for each in sent)
+        sent = faulted_page.find_facts(side, "sent")
+        assert all(fact["at"] is None or fact["at"] >= fact["t"] for fact in sent)
+        assert any(fact["at"] is None for fact in sent)
 
 
-def test_a_link_holds_a_whole_lesson(broken: Page) -> None:
-    """The same seed and commands give the same facts, however time was asked for."""
-    again = Page(seed=1, log=broken.log, until=4700 * MS)
-    assert digest(again.facts) == digest(broken.facts)
+def test_command_log_reproduces_the_run(faulted_page: Page) -> None:
+    """The same seed and commands give the same facts, whatever intervals the page requested."""
+    again = Page(seed=1, log=faulted_page.log, until=4700 * MS)
+    assert digest(again.facts) == digest(faulted_page.facts)
 
 
-def test_money_adds_up_with_transactions_only() -> None:
+def test_bank_total_is_preserved_only_with_transactions() -> None:
     page = Page(scenario="transfers", seed=1)
     page.run(8000)
     assert page.opened["keys"] == ["Ann", "Bob", "Eve", "Joe"]
-    sums = {side: {each["total"] for each in page.told(side, "money", there=400)} for side in SIDES}
+    sums = {
+        side: {fact["total"] for fact in page.find_facts(side, "money", there=400)}
+        for side in SIDES
+    }
     assert sums["leader"] == {400}
     assert len(sums["leaderless"]) > 5
-    # A node shows what is in the account, on both sides.
-    held = [each["values"] for side in SIDES for each in page.told(side, "holds", key="Ann")]
-    assert all(value.isdecimal() for values in held for value in values)
+    # On both sides, a node shows the account's balance.
+    stored = [
+        fact["values"] for side in SIDES for fact in page.find_facts(side, "holds", key="Ann")
+    ]
+    assert all(value.isdecimal() for values in stored for value in values)
 
 
-def test_a_new_lesson_leaves_nothing_of_the_last_one() -> None:
+def test_opening_a_lesson_frees_the_previous_clusters() -> None:
     page = Page(seed=1)
     page.run(300)
     page.do("cut", [["n1", "n2"], ["n3", "n4", "n5"]])
@@ -165,31 +172,31 @@ def digest(facts: Any) -> str:
     return blake2b(json.dumps(facts, sort_keys=True).encode()).hexdigest()
 
 
-def test_the_past_can_be_done_differently(broken: Page) -> None:
-    fork = Page(seed=1, log=broken.log[:1], until=900 * MS)
+def test_run_can_branch_at_an_earlier_time(faulted_page: Page) -> None:
+    fork = Page(seed=1, log=faulted_page.log[:1], until=900 * MS)
     assert fork.opened["now"] == 900 * MS
     fork.do("pause", "n3")
     fork.run(200)
-    assert fork.told("leader", "node", n="n3", role="paused")
-    before = [each for each in broken.facts["leader"] if each["t"] < 890 * MS]
-    assert [each for each in fork.facts["leader"] if each["t"] < 890 * MS] == before
+    assert fork.find_facts("leader", "node", n="n3", role="paused")
+    before = [fact for fact in faulted_page.facts["leader"] if fact["t"] < 890 * MS]
+    assert [fact for fact in fork.facts["leader"] if fact["t"] < 890 * MS] == before
 
 
 @pytest.mark.long
-def test_an_exported_page_plays_the_same_without_scenario_files(broken: Page) -> None:
+def test_exported_page_gives_the_same_facts_without_scenario_files(faulted_page: Page) -> None:
     packed = Packed.read(bytes(pack(INSTALLED)))
-    away = Page(packed, seed=1, log=broken.log[:1], until=900 * MS)
-    here = Page(seed=1, log=broken.log[:1], until=900 * MS)
+    away = Page(packed, seed=1, log=faulted_page.log[:1], until=900 * MS)
+    here = Page(seed=1, log=faulted_page.log[:1], until=900 * MS)
     assert digest(away.facts) == digest(here.facts)
     other = Page(packed, set=["leaderless.dynamo.w=1", "cluster.leader=primary_backup"])
     assert other.opened["systems"]["leader"] == "Primary-backup"
-    assert "cannot set that" in other.ask({"open": {"set": ["run.duration=1s"]}})["error"]
+    assert "cannot set this" in other.ask({"open": {"set": ["run.duration=1s"]}})["error"]
     assert "expected" in other.ask({"open": {"set": ["leaderless.dynamo.w=9"]}})["error"]
 
 
 @pytest.fixture
 def pyodide(tmp_path: Path) -> str:
-    """A folder that looks like Pyodide: nothing runs in it here."""
+    """A folder with empty files that have the names of Pyodide's."""
     folder = tmp_path / "pyodide"
     folder.mkdir()
     for name in (*PYODIDE, LOCK):
@@ -198,7 +205,7 @@ def pyodide(tmp_path: Path) -> str:
 
 
 @pytest.mark.long
-def test_an_exported_site_begins_with_its_lesson(pyodide: str, tmp_path: Path) -> None:
+def test_exported_site_opens_with_its_lesson(pyodide: str, tmp_path: Path) -> None:
     chosen = ["--leaderless", "like:cassandra", "--seed", "4", "--set", "primary_backup.mode=sync"]
     asked = ["async-loses-writes", *chosen, "--export", str(tmp_path / "site")]
     done = CliRunner().invoke(live_command, [*asked, "--pyodide", pyodide])
@@ -211,7 +218,7 @@ def test_an_exported_site_begins_with_its_lesson(pyodide: str, tmp_path: Path) -
     assert plan.backends[Family.LEADER].settings.mode == "sync"
 
 
-def test_a_protocol_of_ones_own_needs_no_scenario(
+def test_custom_backend_runs_without_a_scenario(
     pyodide: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     shutil.copy(
@@ -222,28 +229,29 @@ def test_a_protocol_of_ones_own_needs_no_scenario(
     page = Page(seed=1, set=["cluster.leaderless=own_quorum:backend"])
     assert page.opened["systems"]["leaderless"] == "Quorum"
     page.run(500)
-    assert page.told("leaderless", "ended", outcome="ok")
+    assert page.find_facts("leaderless", "ended", outcome="ok")
     with pytest.raises(ConfigError, match="needs msgspec"):
         export(tmp_path / "site", pyodide, "", ["cluster.leaderless=own_quorum:backend"])
 
 
 @pytest.mark.parametrize(
-    ("side", "title"), [(side, name) for side, of in INSTALLED.systems.items() for name in of]
+    ("side", "title"),
+    [(side, name) for side, titles in INSTALLED.systems.items() for name in titles],
 )
-def test_every_system_on_offer_plays(side: str, title: str) -> None:
+def test_every_offered_system_runs(side: str, title: str) -> None:
     page = Page(seed=1, set=INSTALLED.systems[side][title])
     assert page.opened["systems"][side] in title or "Primary-backup" in title
     page.run(300)
-    assert page.told(side, "ended", outcome="ok")
+    assert page.find_facts(side, "ended", outcome="ok")
 
 
-def test_ranges_show_who_leads_them() -> None:
-    """Whoever dies, the others take over what it led."""
+def test_nodes_report_how_many_ranges_they_lead() -> None:
+    """When a node crashes, the others take over the ranges that it led."""
     page = Page(seed=1, set=INSTALLED.systems["leader"]["Sharded Raft"])
     assert not page.opened["one_leader"]
 
     def led() -> dict[str, int]:
-        return {each["n"]: each["led"] for each in page.told("leader", "node")}
+        return {fact["n"]: fact["led"] for fact in page.find_facts("leader", "node")}
 
     page.run(500)
     assert sum(led().values()) == 4
@@ -254,69 +262,69 @@ def test_ranges_show_who_leads_them() -> None:
     assert sum(led().values()) == 4
 
 
-def test_a_lesson_has_its_sentences_and_its_faults() -> None:
+def test_lesson_has_its_captions_and_faults() -> None:
     page = Page(scenario="deleted-item-returns")
     assert [at_ns for at_ns, *_ in page.opened["moments"]] == sorted(
         at_ns for at_ns, *_ in page.opened["moments"]
     )
     page.run(6200)
-    assert page.told("leaderless", "event", kind="delete_undone")
-    assert page.told("leaderless", "event", kind="stale_read")
-    assert not page.told("leader", "event", kind="stale_read")
+    assert page.find_facts("leaderless", "event", kind="delete_undone")
+    assert page.find_facts("leaderless", "event", kind="stale_read")
+    assert not page.find_facts("leader", "event", kind="stale_read")
 
 
-def test_votes_timers_and_logs_can_be_seen() -> None:
-    """What an old leader could not commit is in its log, and goes when it is back."""
+def test_votes_timers_and_logs_are_reported() -> None:
+    """A deposed leader's uncommitted entries are visible, and truncated when it rejoins."""
     page = Page(scenario="old-leader-returns")
     page.run(6000)
     assert page.opened["moments"][0][3] == "log"
 
     def log(node: str, before_ms: int) -> dict[str, Any]:
-        return [each for each in page.told("leader", "log", n=node) if each["t"] < before_ms * MS][
-            -1
-        ]
+        return [
+            fact for fact in page.find_facts("leader", "log", n=node) if fact["t"] < before_ms * MS
+        ][-1]
 
-    minority, majority = sorted(page.told("leader", "fault")[0]["sides"], key=len)
+    minority, majority = sorted(page.find_facts("leader", "fault")[0]["sides"], key=len)
     old, new = log(minority[0], 4000), log(majority[0], 4000)
     alone = {(index, term) for index, term, _ in old["entries"] if index > old["commit"]}
     assert alone
     assert not alone & {(index, term) for index, term, _ in new["entries"]}
     assert new["vote"] in majority
     assert not alone & {(index, term) for index, term, _ in log(minority[0], 6000)["entries"]}
-    assert page.told("leader", "timer", n=minority[0])
-    assert not page.told("leaderless", "log")
+    assert page.find_facts("leader", "timer", n=minority[0])
+    assert not page.find_facts("leaderless", "log")
 
 
 def test_a_message_can_be_dropped_or_delayed() -> None:
-    """Time forks before it was sent. All that came earlier stays as it was."""
+    """The run branches before the message was sent; earlier facts are unchanged."""
     before = Page(seed=1, until=1000 * MS)
-    sent = before.told("leader", "sent", carries=True)
-    one = next(each for each in sent if each["t"] > 300 * MS and each["at"])
+    sent = before.find_facts("leader", "sent", carries=True)
+    one = next(fact for fact in sent if fact["t"] > 300 * MS and fact["at"])
     at_ns = one["t"] - 20 * MS
     for command, at in (("drop", None), ("delay", one["at"] + LATE_NS)):
         fork = Page(seed=1, until=1000 * MS, log=[[at_ns, [command, "leader", one["number"]]]])
-        assert fork.told("leader", "sent", number=one["number"]) == [{**one, "at": at}]
-        early = [each for each in fork.facts["leader"] if each["t"] < one["t"]]
-        assert early == [each for each in before.facts["leader"] if each["t"] < one["t"]]
+        assert fork.find_facts("leader", "sent", number=one["number"]) == [{**one, "at": at}]
+        early = [fact for fact in fork.facts["leader"] if fact["t"] < one["t"]]
+        assert early == [fact for fact in before.facts["leader"] if fact["t"] < one["t"]]
         assert digest(fork.facts["leader"]) != digest(before.facts["leader"])
         assert digest(fork.facts["leaderless"]) == digest(before.facts["leaderless"])
 
 
-def test_a_message_that_others_get_too_is_dropped_on_its_own_way(
+def test_dropping_a_broadcast_message_affects_one_receiver(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
-    """A leader sends one object to several followers."""
+    """A leader sends the same message object to several followers."""
     arrived: list[tuple[int, str, str]] = []
     take_frame = VirtualNode.take_frame
 
-    def noted(node: VirtualNode, frame: Any) -> None:
+    def record_frame(node: VirtualNode, frame: Any) -> None:
         arrived.append((node.timeline.now_ns, frame[0], node.name))
         take_frame(node, frame)
 
-    monkeypatch.setattr(VirtualNode, "take_frame", noted)
+    monkeypatch.setattr(VirtualNode, "take_frame", record_frame)
     before = Page(seed=1, until=400 * MS)
     expected = [*arrived]
-    *_, first, last = before.told("leader", "sent", what="append_entries", carries=True)
+    *_, first, last = before.find_facts("leader", "sent", what="append_entries", carries=True)
     assert (first["source"], first["at"] < last["at"]) == (last["source"], True)
     arrived.clear()
     drop = ["drop", "leader", last["number"]]
@@ -325,29 +333,29 @@ def test_a_message_that_others_get_too_is_dropped_on_its_own_way(
     assert {to for _, source, to in gone if source == last["source"]} == {last["to"]}
 
 
-def test_a_dead_node_of_a_lesson_can_be_started_by_hand() -> None:
+def test_node_killed_by_a_lesson_can_be_restarted_manually() -> None:
     page = Page(scenario="leader-crash")
     page.run(2700)
-    node = page.told("leader", "fault")[0]["nodes"][0]
+    node = page.find_facts("leader", "fault")[0]["nodes"][0]
     assert "error" not in page.do("start", node)
     page.run(700)
-    assert page.told("leader", "healed")
+    assert page.find_facts("leader", "healed")
 
 
 @pytest.mark.parametrize(
-    ("question", "words"),
+    ("question", "message"),
     [
-        ({"do": ["kill", "n9"]}, "there is no n9"),
-        ({"do": ["start", "n1"]}, "n1 runs"),
-        ({"do": ["cut", [["n1"], ["n1"]]]}, "no command"),
-        ({"do": ["dance"]}, "no command"),
-        ({"run": "soon"}, "not there"),
+        ({"do": ["kill", "n9"]}, "unknown node n9"),
+        ({"do": ["start", "n1"]}, "n1 is already running"),
+        ({"do": ["cut", [["n1"], ["n1"]]]}, "invalid command"),
+        ({"do": ["dance"]}, "invalid command"),
+        ({"run": "soon"}, "invalid request"),
         ({"open": {"scenario": "leader-crush"}}, "leader-crash"),
         ({"open": {"set": ["w=9"]}}, "w"),
     ],
 )
-def test_what_makes_no_sense_is_refused_in_a_sentence(question: Any, words: str) -> None:
-    assert words in Page(seed=1).ask(question)["error"]
+def test_invalid_request_returns_an_error_message(question: Any, message: str) -> None:
+    assert message in Page(seed=1).ask(question)["error"]
 
 
 @pytest.fixture
@@ -366,7 +374,7 @@ def fetch(server: Server, path: str, body: bytes | None = None, **headers: str) 
         return bytes(reply.read())
 
 
-def test_the_server_has_the_page_and_its_engine(server: Server) -> None:
+def test_server_serves_the_page_and_its_engine(server: Server) -> None:
     assert b"Leader or leaderless" in fetch(server, "")
     assert b"export" in fetch(server, "state.js")
     asked = b'{"open": {"seed": 3}}'
@@ -385,7 +393,7 @@ def test_the_server_has_the_page_and_its_engine(server: Server) -> None:
         ("engine", b"{", {}, 400),
     ],
 )
-def test_strangers_and_nonsense_are_refused(
+def test_foreign_and_malformed_requests_are_rejected(
     server: Server, path: str, body: bytes | None, headers: dict[str, str], status: int
 ) -> None:
     with pytest.raises(HTTPError) as refused:
@@ -395,9 +403,9 @@ def test_strangers_and_nonsense_are_refused(
 
 
 def test_another_account_gets_no_key(server: Server, monkeypatch: pytest.MonkeyPatch) -> None:
-    """The kernel says whose a connection is, and here it is that of somebody else."""
+    """The kernel reports the owner of each connection; here it is another user."""
     with urlopen(server.origin, timeout=60) as page:
-        assert page.url == server.address, "our own browser is given the address with the key"
+        assert page.url == server.address, "the user's own browser is redirected to the key"
     monkeypatch.setattr("replication.live.server.geteuid", lambda: os.geteuid() + 1)
     with pytest.raises(HTTPError) as refused:
         fetch(server, "")
@@ -406,7 +414,7 @@ def test_another_account_gets_no_key(server: Server, monkeypatch: pytest.MonkeyP
     assert b"Leader or leaderless" in fetch(server, f"?key={server.key}")
 
 
-def test_the_arguments_of_the_browser_hold_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
+def test_browser_command_line_contains_no_key(monkeypatch: pytest.MonkeyPatch) -> None:
     opened: list[str] = []
     monkeypatch.setattr("webbrowser.open", opened.append)
     monkeypatch.setattr(Server, "serve_forever", lambda server: opened.append(server.key))
@@ -417,8 +425,8 @@ def test_the_arguments_of_the_browser_hold_no_key(monkeypatch: pytest.MonkeyPatc
     assert address.endswith("/#scenario=leader-crash&seed=3")
 
 
-def test_a_show_needs_neither_numpy_nor_grpc() -> None:
-    """What plays a plan also runs in a browser."""
+def test_engine_imports_neither_numpy_nor_grpc() -> None:
+    """The engine must also run in a browser."""
     code = """
 import sys
 import replication.live.engine, leader.raft, leaderless.dynamo
@@ -445,7 +453,7 @@ def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Detached
 
 
 class RealPage(Page):
-    """Real time passes by itself, so one waits for what is to happen."""
+    """A page for real clusters, which polls until the expected fact arrives."""
 
     def __init__(self, states: list[Detached]) -> None:
         self.engine = Engine(INSTALLED, lambda: RealShow(states))
@@ -454,9 +462,9 @@ class RealPage(Page):
         self.opened = self.ask({"open": {}})
 
     def wait_for(self, side: str, fact: str, **fields: Any) -> dict[str, Any]:
-        """Return the first such fact that has not been waited for."""
+        """Return the first matching fact, and discard all facts up to it."""
         deadline = time.monotonic() + 60
-        while not (found := self.told(side, fact, **fields)):
+        while not (found := self.find_facts(side, fact, **fields)):
             assert self.ask({"run": 0})["problem"] == ""
             assert time.monotonic() < deadline, f"{side}: no {fact} with {fields}"
             time.sleep(0.05)
@@ -466,7 +474,7 @@ class RealPage(Page):
 
 @pytest.mark.long
 @pytest.mark.processes
-def test_real_clusters_are_shown_and_struck_by_the_same_commands(clusters: list[Detached]) -> None:
+def test_real_clusters_accept_the_same_fault_commands(clusters: list[Detached]) -> None:
     page = RealPage(clusters)
     try:
         assert page.opened["real"]
@@ -491,14 +499,14 @@ def test_real_clusters_are_shown_and_struck_by_the_same_commands(clusters: list[
         page.engine.close()
 
 
-def test_what_is_not_up_cannot_be_shown() -> None:
+def test_missing_cluster_is_reported_with_a_start_command() -> None:
     with pytest.raises(ConfigError) as refused:
         choose([], {Family.LEADER: None, Family.LEADERLESS: None})
-    assert [each.split("; ")[1] for each in refused.value.problems] == [
+    assert [problem.split("; ")[1] for problem in refused.value.problems] == [
         "start one: replication up raft",
         "start one: replication up dynamo",
     ]
 
 
-def test_a_page_that_was_replaced_is_told_so(server: Server) -> None:
+def test_evicted_page_is_asked_to_reload(server: Server) -> None:
     assert "Reload" in server.answer("old", {"run": 20})["error"]

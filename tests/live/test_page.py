@@ -1,4 +1,4 @@
-"""The live page in a real browser: press a node, cut the network, mend it, go back."""
+"""The live page in a real browser: kill a node, partition the network, heal it, rewind."""
 
 import json
 import os
@@ -26,7 +26,7 @@ pytestmark = [
     pytest.mark.skipif(CHROMIUM is None, reason="no Chromium on this machine"),
     pytest.mark.long,
 ]
-LIMIT_MS = 120_000  # of virtual seconds on a machine that is busy; nothing is judged by it
+LIMIT_MS = 120_000  # generous, for a busy machine; no assertion depends on it
 
 
 @pytest.fixture(scope="module")
@@ -53,7 +53,7 @@ DRAWN = "() => new Promise(done => requestAnimationFrame(() => requestAnimationF
 
 
 class Page:
-    """A page as its reader sees it."""
+    """The live page, driven through Playwright."""
 
     def __init__(self, browser: Any, address: str) -> None:
         self.page = browser.new_page(viewport={"width": 1600, "height": 900})
@@ -71,16 +71,16 @@ class Page:
     def wait_until(self, script: str) -> None:
         self.page.wait_for_function(script)
 
-    def wait_for(self, side: str, words: str) -> None:
+    def wait_for(self, side: str, text: str) -> None:
         state = f"[data-side={side}] .state"
-        self.wait_until(f"document.querySelector('{state}').textContent.includes('{words}')")
+        self.wait_until(f"document.querySelector('{state}').textContent.includes('{text}')")
 
     def wait_until_drawn(self) -> None:
-        """Wait for the next picture: the page draws once a frame what keys and clicks did."""
+        """Wait for the next frame, which shows the effect of earlier keys and clicks."""
         self.page.evaluate(DRAWN)
 
-    def place(self, side: str, node: str) -> tuple[float, float]:
-        circle = f"[data-side={side}] [data-node={node}] circle"  # made anew when the node changes
+    def node_position(self, side: str, node: str) -> tuple[float, float]:
+        circle = f"[data-side={side}] [data-node={node}] circle"  # recreated when the node changes
         script = f"(() => {{ const at = document.querySelector('{circle}').getBoundingClientRect();"
         found = self.page.evaluate(
             f"{script} return [at.x + at.width / 2, at.y + at.height / 2] }})()"
@@ -88,33 +88,36 @@ class Page:
         return found[0], found[1]
 
 
-def test_a_lecture_by_hand(browser: Any, address: str) -> None:
+def test_manual_faults_and_rewind(browser: Any, address: str) -> None:
     page = Page(browser, address)
     page.wait_until("parseFloat(document.getElementById('clock').textContent) > 0.5")
 
-    # A node dies on both sides, and comes back.
+    # Kill a node on both sides, and restart it.
     both = "[...document.querySelectorAll('[data-node=n4]')]"
-    page.page.mouse.click(*page.place("leader", "n4"))
-    page.wait_until(f"{both}.every(each => /dead/.test(each.ariaLabel))")
-    page.page.mouse.click(*page.place("leaderless", "n4"))
-    page.wait_until(f"!{both}.some(each => /dead/.test(each.ariaLabel))")
+    page.page.mouse.click(*page.node_position("leader", "n4"))
+    page.wait_until(f"{both}.every(node => /down/.test(node.ariaLabel))")
+    page.page.mouse.click(*page.node_position("leaderless", "n4"))
+    page.wait_until(f"!{both}.some(node => /down/.test(node.ariaLabel))")
 
-    # A line through the network: the carts part.
-    (left, above), (right, below) = page.place("leader", "n5"), page.place("leader", "n3")
+    # Drag a line through the network: the partition creates conflicting carts.
+    (left, above), (right, below) = (
+        page.node_position("leader", "n5"),
+        page.node_position("leader", "n3"),
+    )
     page.page.mouse.move(left + 40, above - 90)
     page.page.mouse.down()
     page.page.mouse.move(right + 120, below - 40, steps=4)
     page.page.mouse.up()
-    page.wait_for("leaderless", "2 truths")
+    page.wait_for("leaderless", "2 versions")
     page.wait_for("leader", "wait")
     cut = page.seconds
     done = page.page.evaluate("decodeURIComponent(location.hash)")
     assert re.findall("kill|start|cut", done) == ["kill", "start", "cut"]
 
     page.page.keyboard.press("h")
-    page.wait_for("leader", "All are served")
+    page.wait_for("leader", "Available")
 
-    # Back in time everything stands as it stood.
+    # Rewind to before the partition.
     page.page.keyboard.press("Space")
     while page.seconds > cut:
         page.page.keyboard.press("ArrowLeft")
@@ -123,7 +126,7 @@ def test_a_lecture_by_hand(browser: Any, address: str) -> None:
     assert page.errors == []
 
 
-def test_a_lesson_stops_and_says_why(browser: Any, address: str) -> None:
+def test_lesson_pauses_at_its_caption(browser: Any, address: str) -> None:
     page = Page(browser, f"{address}#scenario=leader-crash")
     page.page.wait_for_selector("#moment.now")
     assert "leader" in page.page.inner_text("#moment p")
@@ -133,8 +136,8 @@ def test_a_lesson_stops_and_says_why(browser: Any, address: str) -> None:
     assert page.errors == []
 
 
-def test_a_lost_write_is_red_as_long_as_it_is_lost(browser: Any, address: str) -> None:
-    """Going back shows what was true then, and the lesson asks and answers again."""
+def test_loss_banner_follows_the_timeline(browser: Any, address: str) -> None:
+    """Rewinding restores the earlier state, and the lesson asks its question again."""
     page = Page(browser, f"{address}#scenario=async-loses-writes")
     loss, other = (f"[data-side={side}] .loss" for side in ("leader", "leaderless"))
     page.page.wait_for_selector("#moment.now")
@@ -151,7 +154,7 @@ def test_a_lost_write_is_red_as_long_as_it_is_lost(browser: Any, address: str) -
     under = page.page.evaluate(
         """() => {const box = document.getElementById("moment").getBoundingClientRect();
             const others = [...document.querySelectorAll(".side, #time")];
-            return others.map(each => each.getBoundingClientRect())
+            return others.map(node => node.getBoundingClientRect())
                 .some(at => at.top < box.bottom && at.bottom > box.top); }"""
     )
     assert not under, "the caption covers nothing"
@@ -168,8 +171,8 @@ def test_a_lost_write_is_red_as_long_as_it_is_lost(browser: Any, address: str) -
     assert page.errors == []
 
 
-def test_both_sides_are_timed_by_when_their_clients_asked(browser: Any, address: str) -> None:
-    """Between a refusal and the next operation a client is not served, but does not wait either."""
+def test_waits_are_measured_from_the_client_request(browser: Any, address: str) -> None:
+    """Between a refusal and its next request, a client is not served but is not waiting either."""
     page = browser.new_page()
     page.goto(urljoin(address, "state.js"))
     found = page.evaluate(
@@ -177,10 +180,11 @@ def test_both_sides_are_timed_by_when_their_clients_asked(browser: Any, address:
             const {MS, Side} = await import("/state.js"), side = new Side(["c1"]);
             const asked = t => ({f: "asked", source: "c1", t: t * MS, at: null});
             const ended = (t, answered) => ({f: "ended", c: "c1", t: t * MS, answered});
-            side.take([{f: "fault", number: 1, t: 0, sides: []}], 0);
-            side.take([asked(0), asked(300), ended(400, false), asked(900), ended(1200, true)], 0);
-            const told = t => [side.unserved(t * MS).length, side.waited(t * MS)];
-            return [200, 600, 1100, 1300].map(told);
+            side.addFacts([{f: "fault", number: 1, t: 0, sides: []}], 0);
+            side.addFacts([asked(0), asked(300), ended(400, false)], 0);
+            side.addFacts([asked(900), ended(1200, true)], 0);
+            const stateAt = t => [side.unserved(t * MS).length, side.longestWaits(t * MS)];
+            return [200, 600, 1100, 1300].map(stateAt);
         }"""
     )
     assert [count for count, _ in found] == [1, 1, 1, 0]
@@ -204,17 +208,19 @@ LESSON: list[dict[str, Any]] = [
 ]
 
 
-class Files(SimpleHTTPRequestHandler):
+class QuietFileHandler(SimpleHTTPRequestHandler):
     def log_message(self, format: str, *args: Any) -> None:
         pass
 
 
 @pytest.fixture(scope="module")
 def site(tmp_path_factory: pytest.TempPathFactory) -> Iterator[str]:
-    """The exported site on a web server that knows nothing of us."""
+    """The exported site, served by a plain static web server."""
     folder = tmp_path_factory.mktemp("site")
     export(folder, PYODIDE)
-    with ThreadingHTTPServer(("127.0.0.1", 0), partial(Files, directory=str(folder))) as server:
+    with ThreadingHTTPServer(
+        ("127.0.0.1", 0), partial(QuietFileHandler, directory=str(folder))
+    ) as server:
         thread = Thread(target=server.serve_forever, kwargs={"poll_interval": 0.01})
         thread.start()
         yield f"http://127.0.0.1:{server.server_port}/"
@@ -232,7 +238,7 @@ def test_the_same_clicks_give_the_same_facts_in_a_browser(browser: Any, site: st
     here = [engine.answer(question)["sides"] for question in LESSON]
     engine.close()
     page = browser.new_page()
-    page.goto(f"{site}engine.js")  # a page without a show of its own
+    page.goto(f"{site}engine.js")  # a page that starts no engine itself
     answers = page.evaluate(
         """async questions => {
             const page = document.documentElement.dataset;
@@ -248,11 +254,11 @@ def test_the_same_clicks_give_the_same_facts_in_a_browser(browser: Any, site: st
 
 @pytest.mark.long
 @in_browser
-def test_an_exported_site_needs_no_other(browser: Any, site: str) -> None:
+def test_exported_site_makes_no_external_requests(browser: Any, site: str) -> None:
     page = browser.new_page()
     page.set_default_timeout(10 * LIMIT_MS)
     asked: list[str] = []
     page.on("request", lambda request: asked.append(request.url))
     page.goto(site)
     page.wait_for_selector(".node circle")
-    assert [each for each in asked if not each.startswith((site, "data:", "blob:"))] == []
+    assert [url for url in asked if not url.startswith((site, "data:", "blob:"))] == []

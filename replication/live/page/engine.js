@@ -1,18 +1,18 @@
-// Whoever plays the clusters: a server on this machine, or Python in this browser.
+// Connects the page to its engine: a local server, or Python in a web worker.
 export async function connect() {
-  return document.documentElement.dataset.engine === "worker" ? worker() : server();
+  return document.documentElement.dataset.engine === "worker" ? connectWorker() : connectServer();
 }
 
-function server() {
+function connectServer() {
   const page = crypto.randomUUID(), key = new URLSearchParams(location.search).get("key") ?? "";
-  return async question => {
-    const reply = await fetch("engine", {method: "POST", headers: {"X-Page": page, "X-Key": key}, body: JSON.stringify(question)});
+  return async request => {
+    const reply = await fetch("engine", {method: "POST", headers: {"X-Page": page, "X-Key": key}, body: JSON.stringify(request)});
     if (!reply.ok) throw new Error(await reply.text());
     return reply.json();
   };
 }
 
-async function worker() {
+async function connectWorker() {
   const python = new Worker("worker.js", {type: "module"}), waiting = [];
   await new Promise((ready, failed) => {
     python.onerror = event => failed(new Error(event.message));
@@ -21,5 +21,5 @@ async function worker() {
     python.postMessage({pyodide: document.documentElement.dataset.pyodide});
   });
   python.onmessage = ({data}) => waiting.shift()(JSON.parse(data));
-  return question => new Promise(answered => { waiting.push(answered); python.postMessage(JSON.stringify(question)); });
+  return request => new Promise(resolve => { waiting.push(resolve); python.postMessage(JSON.stringify(request)); });
 }

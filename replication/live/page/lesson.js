@@ -1,28 +1,28 @@
-// The sentences of a lesson. Which one is shown follows from the time alone, so it is there again
-// after going back; only whether a question has been answered is remembered.
+// The captions of a lesson. The current caption depends only on the time, so rewinding restores it.
+// The only state is whether its question has been answered.
 export class Lesson {
   constructor(box, play) {
     this.box = box; this.moments = []; this.answered = 0;
-    box.lastElementChild.onclick = () => this.answer() || play();
+    box.lastElementChild.onclick = () => this.revealAnswer() || play();
   }
 
-  stop(from, to) { return this.moments.find(([at]) => at > from && at <= to)?.[0]; }
+  nextStop(from, to) { return this.moments.find(([at]) => at > from && at <= to)?.[0]; }
   at(t) { return this.moments.findLast(([at]) => at <= t); }
 
-  answer() {                           // whether there was a question to answer
-    if (!this.asks) return false;
-    this.answered = this.shown[0];
+  revealAnswer() {                           // reveals the answer; returns false if no question is open
+    if (!this.isAsking) return false;
+    this.answered = this.current[0];
     return true;
   }
 
   draw(t, playing) {
-    this.shown = this.at(t);
-    const [at, say, ask] = this.shown ?? [0, "", ""];
-    this.answered = Math.min(this.answered, at);   // whoever goes back is asked again
-    this.asks = Boolean(ask) && at > this.answered && !playing;
-    const [words, button] = this.box.children;
-    this.box.className = playing || !this.shown ? "" : this.asks ? "now asks" : "now";
-    words.textContent = this.asks ? ask : say;
-    button.textContent = this.asks ? "Answer" : "Go on";
+    this.current = this.at(t);
+    const [at, statement, question] = this.current ?? [0, "", ""];
+    this.answered = Math.min(this.answered, at);   // after a rewind the question is asked again
+    this.isAsking = Boolean(question) && at > this.answered && !playing;
+    const [paragraph, button] = this.box.children;
+    this.box.className = playing || !this.current ? "" : this.isAsking ? "now asks" : "now";
+    paragraph.textContent = this.isAsking ? question : statement;
+    button.textContent = this.isAsking ? "Answer" : "Continue";
   }
 }

@@ -1,32 +1,32 @@
-// What is lost on one side, in letters that nobody overlooks.
-const listed = names => names.length > 2 ? `${names.at(-1)} and ${names.length - 1} more` : names.join(" and ");
+// The banner that reports one side's lost writes and stale reads.
+const formatList = names => names.length > 2 ? `${names.at(-1)} and ${names.length - 1} more` : names.join(" and ");
 
-function receipt(lost) {               // who was told "ok" for what
+function describeLoss(lost) {               // names the client and the acknowledged values that were lost
   const {n, key, value} = lost.at(-1);
-  const values = lost.filter(each => each.n === n && each.key === key && each.value).map(each => each.value);
-  return `${n}: “ok” for ${value ? listed(values) : "its delete"}`;
+  const values = lost.filter(write => write.n === n && write.key === key && write.value).map(write => write.value);
+  return `${n}: ${value ? formatList(values) : "a delete"} was acknowledged`;
 }
 
-const part = (name, words) => Object.assign(document.createElement("span"), {className: name, textContent: words});
+const span = (name, text) => Object.assign(document.createElement("span"), {className: name, textContent: text});
 
-export function drawLoss(section, lost, past, sums) {
-  const box = section.querySelector(".loss"), look = `${lost.length}/${past.length}/${sums.length}`;
-  if (box.dataset.look === look) return;
-  box.dataset.look = look;
-  if (sums.length) return drawMoney(section, box, sums);
-  const reads = `${past.length} ${past.length === 1 ? "read" : "reads"} of the past`, told = part("told", "");
+export function drawLoss(section, lost, staleReads, totals) {
+  const box = section.querySelector(".loss"), renderKey = `${lost.length}/${staleReads.length}/${totals.length}`;
+  if (box.dataset.renderKey === renderKey) return;
+  box.dataset.renderKey = renderKey;
+  if (totals.length) return drawMoney(section, box, totals);
+  const reads = `${staleReads.length} ${staleReads.length === 1 ? "stale read" : "stale reads"}`, details = span("details", "");
   section.classList.toggle("lost", lost.length > 0);
-  section.classList.toggle("past", past.length > 0 && !lost.length);
-  if (lost.length) told.append(part("", receipt(lost)), part("reads", past.length ? reads : ""));
-  else if (past.length) told.append(part("", `${past.at(-1).n} ${past.at(-1).brief}`));
+  section.classList.toggle("stale", staleReads.length > 0 && !lost.length);
+  if (lost.length) details.append(span("", describeLoss(lost)), span("reads", staleReads.length ? reads : ""));
+  else if (staleReads.length) details.append(span("", `${staleReads.at(-1).n} ${staleReads.at(-1).brief}`));
   const kind = lost.every(write => write.discarded) ? "DISCARDED" : "LOST"; // by last-write-wins
-  box.replaceChildren(part("count", lost.length ? `✕ ${lost.length} ${kind}` : past.length ? reads : "Nothing lost"), told);
+  box.replaceChildren(span("count", lost.length ? `✕ ${lost.length} ${kind}` : staleReads.length ? reads : "Nothing lost"), details);
 }
 
-function drawMoney(section, box, sums) { // what clients found in all accounts together
-  const wrong = sums.filter(sum => sum.total !== sum.there), {total, there} = sums.at(-1), gap = there - total;
+function drawMoney(section, box, totals) { // the total of all accounts, as read by clients
+  const wrongTotals = totals.filter(sum => sum.total !== sum.there), {total, there} = totals.at(-1), gap = there - total;
   section.classList.toggle("lost", gap !== 0);
-  section.classList.toggle("past", !gap && wrong.length > 0);
-  const told = gap ? gap > 0 ? `${gap} are missing` : `${-gap} came from nowhere` : wrong.length ? `${wrong.at(-1).total} for a moment` : "";
-  box.replaceChildren(part("count", gap ? `✕ ${total} OF ${there}` : `All ${there} are there`), part("told", told));
+  section.classList.toggle("stale", !gap && wrongTotals.length > 0);
+  const details = gap ? gap > 0 ? `${gap} missing` : `${-gap} too much` : wrongTotals.length ? `${wrongTotals.at(-1).total} in an earlier read` : "";
+  box.replaceChildren(span("count", gap ? `✕ ${total} OF ${there}` : `Total is ${there}`), span("details", details));
 }

@@ -1,281 +1,281 @@
-// The page: its clock, its controls, and the address that holds all of a lesson.
-import {drawFields, partIn} from "./closely.js";
-import {Axis, Ring, SHOWN, story} from "./draw.js";
+// The page's clock and controls, and the URL fragment that reproduces a session.
+import {drawFields, traceLabeller} from "./inspect.js";
+import {Timeline, Ring, TIMELINE_SPAN, captions} from "./draw.js";
 import {connect} from "./engine.js";
-import {fill} from "./legend.js";
+import {drawLegend} from "./legend.js";
 import {Lesson} from "./lesson.js";
 import {drawLoss} from "./loss.js";
 import {MS, Side, until, within} from "./state.js";
 
 const $ = id => document.getElementById(id);
-const NAMES = {leader: "One leader", leaderless: "No leader"};
+const TITLES = {leader: "One leader", leaderless: "Leaderless"};
 const SPEEDS = {"1/50": .02, "1/10": .1, "1/3": 1 / 3, "1 ": 1};
-const CLOSELY = {"1/5000": .0002, "1/1000": .001, "1/300": 1 / 300, "1/100": .01};   // a real message takes a tenth of a millisecond
-const LONG_PRESS = 500;
-let ask, show, sides = {}, rings = {}, log = [];
-let now = 0, end = 0, speed = .1, offered, looked = "", playing = true, key = "cart", held = "cart", busy = false, drawn = 0, taken = 0, shown = "";
-const axis = new Axis($("time")), lesson = new Lesson($("moment"), () => play());
+const INSPECT_SPEEDS = {"1/5000": .0002, "1/1000": .001, "1/300": 1 / 300, "1/100": .01};   // a real message takes about 0.1 ms
+const LONG_PRESS_MS = 500;
+let request, session, sides = {}, rings = {}, log = [];
+let now = 0, end = 0, speed = .1, speedChoices, inspectedNode = "", playing = true, key = "cart", lastKey = "cart", busy = false, timelineDrawnAt = 0, responseCount = 0, lastRenderKey = "";
+const timeline = new Timeline($("time")), lesson = new Lesson($("moment"), () => play());
 
-// The address: what was begun with, and what was done since.
-const wanted = () => {
+// The URL fragment holds the initial options and the log of commands.
+const optionsFromUrl = () => {
   const query = new URLSearchParams(location.hash.slice(1) || document.documentElement.dataset.begin);
-  return {scenario: query.get("scenario") ?? "", ...(query.get("seed") ? {seed: +query.get("seed")} : {}), set: query.getAll("set"), log: read(query.get("log"))};
+  return {scenario: query.get("scenario") ?? "", ...(query.get("seed") ? {seed: +query.get("seed")} : {}), set: query.getAll("set"), log: parseLog(query.get("log"))};
 };
-const read = text => (text ?? "").split(";").filter(Boolean).map(each => {
-  const [ns, kind, ...names] = each.split(":");
+const parseLog = text => (text ?? "").split(";").filter(Boolean).map(item => {
+  const [ns, kind, ...names] = item.split(":");
   return [+ns, kind === "cut" ? [kind, names.map(side => side.split(","))] : [kind, ...names]];
 });
-const written = () => log.map(([ns, [kind, ...rest]]) => [ns, kind, ...(kind === "cut" ? rest[0].map(side => side.join(",")) : rest)].join(":")).join(";");
-function remember(begun) {
+const formatLog = () => log.map(([ns, [kind, ...rest]]) => [ns, kind, ...(kind === "cut" ? rest[0].map(side => side.join(",")) : rest)].join(":")).join(";");
+function updateUrl(options) {
   const query = new URLSearchParams();
-  if (begun.scenario) query.set("scenario", begun.scenario);
-  query.set("seed", begun.seed);
-  for (const each of begun.set) query.append("set", each);
-  if (log.length) query.set("log", written());
+  if (options.scenario) query.set("scenario", options.scenario);
+  query.set("seed", options.seed);
+  for (const item of options.set) query.append("set", item);
+  if (log.length) query.set("log", formatLog());
   history.replaceState(null, "", `#${query}`);
 }
 
-async function open(begun, when = 0) {
+async function open(options, when = 0) {
   busy = true;
   try {
-    const answer = await ask({open: {...begun, until: when}});
-    if (answer.error) return answer.error;
-    begun = {...begun, seed: answer.seed}; show = {...answer, begun}; log = begun.log;
-    document.body.classList.toggle("live", show.real);
-    show.real ? speed = 1 : remember(begun);
-    document.body.classList.toggle("lesson", Boolean(begun.scenario || answer.begin));
-    document.body.classList.toggle("closely", "begin" in answer);
-    stage(answer);
-    take(answer);
-    now = when || answer.begin || 0; drawn = 0;
+    const response = await request({open: {...options, until: when}});
+    if (response.error) return response.error;
+    options = {...options, seed: response.seed}; session = {...response, options}; log = options.log;
+    document.body.classList.toggle("live", session.real);
+    session.real ? speed = 1 : updateUrl(options);
+    document.body.classList.toggle("lesson", Boolean(options.scenario || response.begin));
+    document.body.classList.toggle("inspecting", "begin" in response);
+    buildSides(response);
+    addFacts(response);
+    now = when || response.begin || 0; timelineDrawnAt = 0;
     lesson.moments = moments();
-    if (answer.begin && !when) { reach(); pause(); }
-    view(answer.moments[0]?.[3] || (answer.keys.includes(key) ? key : answer.keys[0])); setup();
+    if (response.begin && !when) { selectStepNode(); pause(); }
+    selectView(response.moments[0]?.[3] || (response.keys.includes(key) ? key : response.keys[0])); fillSetupForm();
   } finally { busy = false; }
 }
 
-function stage({nodes, clients, systems, one_leader, begin, matters}) {
-  const speeds = begin === undefined ? SPEEDS : CLOSELY;
-  if (speeds !== offered) {
-    offered = speeds; speed = Object.values(speeds)[1];
-    choice($("speeds"), Object.keys(speeds), Object.keys(speeds)[1], name => speed = speeds[name]);
+function buildSides({nodes, clients, systems, one_leader, begin, matters}) {
+  const speeds = begin === undefined ? SPEEDS : INSPECT_SPEEDS;
+  if (speeds !== speedChoices) {
+    speedChoices = speeds; speed = Object.values(speeds)[1];
+    drawChoices($("speeds"), Object.keys(speeds), Object.keys(speeds)[1], name => speed = speeds[name]);
   }
-  NAMES.leader = one_leader ? "One leader" : "Many leaders";
-  sides = {}; rings = {}; looked ||= nodes[0];
-  for (const [name, title] of Object.entries(NAMES)) {
+  TITLES.leader = one_leader ? "One leader" : "Multi-leader";
+  sides = {}; rings = {}; inspectedNode ||= nodes[0];
+  for (const [name, title] of Object.entries(TITLES)) {
     const section = document.querySelector(`[data-side=${name}]`);
     section.classList.toggle("fields", !(name in systems));
-    section.classList.remove("lost", "past");
+    section.classList.remove("lost", "stale");
     if (!(name in systems)) { section.replaceChildren(); continue; }
-    section.innerHTML = `<header><h1>${title}<small></small></h1><div class="state"></div></header><div class="loss" role="status"></div><svg class="net"></svg><div class="story" aria-live="polite"></div>`;
+    section.innerHTML = `<header><h1>${title}<small></small></h1><div class="state"></div></header><div class="loss" role="status"></div><svg class="net"></svg><div class="captions" aria-live="polite"></div>`;
     section.querySelector("small").textContent = systems[name];
-    sides[name] = new Side(Object.keys(clients), speeds === CLOSELY ? 100 : 1);
+    sides[name] = new Side(Object.keys(clients), speeds === INSPECT_SPEEDS ? 100 : 1);
     const ring = rings[name] = new Ring(section.querySelector(".net"), nodes, clients);
-    if (matters?.length) ring.partOf = partIn(matters);
-    grab(section.querySelector(".net"), rings[name], name);
-    new ResizeObserver(() => { ring.fit(); shown = ""; }).observe(section.querySelector(".net"));
+    if (matters?.length) ring.traceLabel = traceLabeller(matters);
+    bindPointer(section.querySelector(".net"), rings[name], name);
+    new ResizeObserver(() => { ring.fit(); lastRenderKey = ""; }).observe(section.querySelector(".net"));
   }
 }
 
-function take(answer) {
-  end = answer.now; taken += 1;
-  for (const name in sides) sides[name].take(answer.sides[name], end);
+function addFacts(response) {
+  end = response.now; responseCount += 1;
+  for (const name in sides) sides[name].addFacts(response.sides[name], end);
   lesson.moments = moments();
-  if (answer.problem) tell(show.real ? answer.problem : `The run ended: ${answer.problem}`);
+  if (response.problem) showNotice(session.real ? response.problem : `The run ended: ${response.problem}`);
 }
 
-async function more(ms) {
+async function advance(ms) {
   if (busy) return;
   busy = true;
   try {
-    const answer = await ask({run: ms});
-    if (answer.error) throw new Error(answer.error);
-    take(answer);
-  } catch (error) { playing = false; tell(error.message); } finally { busy = false; }
+    const response = await request({run: ms});
+    if (response.error) throw new Error(response.error);
+    addFacts(response);
+  } catch (error) { playing = false; showNotice(error.message); } finally { busy = false; }
 }
 
-async function act(...command) {
+async function runCommand(...command) {
   while (busy) await new Promise(done => setTimeout(done, 5));
-  if (!show.real && now < end - (offered === CLOSELY ? 0 : Math.max(60, 160 * speed) * MS)) {       // further back than tick() plays ahead: time forks here
-    const problem = await open({...show.begun, log: log.filter(([ns]) => ns <= now)}, now);
-    if (problem) return tell(problem);
+  if (!session.real && now < end - (speedChoices === INSPECT_SPEEDS ? 0 : Math.max(60, 160 * speed) * MS)) {       // the user has rewound past tick()'s lookahead: branch the run here
+    const problem = await open({...session.options, log: log.filter(([ns]) => ns <= now)}, now);
+    if (problem) return showNotice(problem);
   }
-  busy = true;                         // or time goes on before this is done, and the next command does not know of it
+  busy = true;                         // keeps the simulation from advancing before this command is logged
   try {
-    const at = end, answer = await ask({do: command});
-    if (answer.error) return tell(answer.error);
-    if (!show.real) { log.push([at, command]); remember(show.begun); }
-    take(answer); $("notice").hidden = true;
+    const at = end, response = await request({do: command});
+    if (response.error) return showNotice(response.error);
+    if (!session.real) { log.push([at, command]); updateUrl(session.options); }
+    addFacts(response); $("notice").hidden = true;
   } finally { busy = false; }
 }
 
-// A message on its way: time forks before it was sent, and this time it comes late or never.
-async function redirect(what, side, number, sent) {
+// Drops or delays a message in flight, by replaying the run from just before it was sent.
+async function dropOrDelay(what, side, number, sent) {
   while (busy) await new Promise(done => setTimeout(done, 5));
   const before = Math.max(0, Math.floor(sent - 20 * MS));
   const changed = [...log.filter(([ns]) => ns <= now), [before, [what, side, number]]].sort((a, b) => a[0] - b[0]);
-  const problem = await open({...show.begun, log: changed}, now);
-  if (problem) tell(problem);
+  const problem = await open({...session.options, log: changed}, now);
+  if (problem) showNotice(problem);
 }
 
-// Time.
-let before = performance.now();
-function tick(real) {
-  const passed = Math.min(100, real - before); before = real;
-  if (playing && show) {
-    if (show.real && end - now > 500 * MS) now = end;     // this page was held up; real time was not
-    const next = Math.min(end, now + passed * speed * MS), stop = lesson.stop(now, next);
+// The clock.
+let lastFrameTime = performance.now();
+function tick(frameTime) {
+  const passed = Math.min(100, frameTime - lastFrameTime); lastFrameTime = frameTime;
+  if (playing && session) {
+    if (session.real && end - now > 500 * MS) now = end;     // the page fell behind real time: catch up
+    const next = Math.min(end, now + passed * speed * MS), stop = lesson.nextStop(now, next);
     const lost = Object.values(sides).flatMap(side => within(side.lost, now, stop ?? next))[0];
-    if (lost && lost.key !== key) view(lost.key);         // where it is missing
+    if (lost && lost.key !== key) selectView(lost.key);         // switch to the key that lost a write
     now = stop ?? next;
-    if (stop && lesson.at(stop)[3]) view(lesson.at(stop)[3]);
-    if (stop) { reach(); pause(); $("moment").lastElementChild.focus(); }
-    if (end - now < Math.max(15, 80 * speed) * MS) more(Math.max(10, 60 * speed));
+    if (stop && lesson.at(stop)[3]) selectView(lesson.at(stop)[3]);
+    if (stop) { selectStepNode(); pause(); $("moment").lastElementChild.focus(); }
+    if (end - now < Math.max(15, 80 * speed) * MS) advance(Math.max(10, 60 * speed));
   }
-  const look = [now, taken, key, speed, playing, lesson.answered, innerWidth > innerHeight].join();
-  if (show && look !== shown) { shown = look; draw(real); }   // a picture costs a slow machine most of its time
+  const renderKey = [now, responseCount, key, speed, playing, lesson.answered, innerWidth > innerHeight].join();
+  if (session && renderKey !== lastRenderKey) { lastRenderKey = renderKey; draw(frameTime); }   // drawing dominates on a slow machine, so skip unchanged frames
   requestAnimationFrame(tick);
 }
 
-// A lesson stops where it says so; a scenario without sentences of its own, at each fault.
-const moments = () => show.moments.length || !show.begun.scenario ? show.moments
+// A lesson pauses at its captions; a scenario without captions pauses at each fault.
+const moments = () => session.moments.length || !session.options.scenario ? session.moments
   : Object.values(sides)[0].faults.filter(fault => fault.number <= 99).map(fault => [fault.t, `Now: ${fault.words}.`, ""]);
 function pause() { playing = false; $("play").textContent = "Play"; }
 function play() { playing = true; $("play").textContent = "Pause"; }
-const toggle = () => playing ? pause() : lesson.answer() || play();
-const TOLD = /elected|write_lost|stale_read|election_started|siblings|peer_suspected|delete_undone|log_truncated/;
+const togglePlay = () => playing ? pause() : lesson.revealAnswer() || play();
+const STEP_EVENTS = /elected|write_lost|stale_read|election_started|siblings|peer_suspected|delete_undone|log_truncated/;
 async function step(direction) {
   pause();
-  const near = offered === CLOSELY ? 1000 : MS;
-  const times = () => offered === CLOSELY ? show.moments.map(([t]) => t) : Object.values(sides).flatMap(side => side.events.filter(event => event.f === "fault" || TOLD.test(event.kind)).map(event => event.t)).sort((a, b) => a - b);
+  const near = speedChoices === INSPECT_SPEEDS ? 1000 : MS;
+  const times = () => speedChoices === INSPECT_SPEEDS ? session.moments.map(([t]) => t) : Object.values(sides).flatMap(side => side.events.filter(event => event.f === "fault" || STEP_EVENTS.test(event.kind)).map(event => event.t)).sort((a, b) => a - b);
   for (let tries = 0; tries < 100; tries++) {
     const found = direction > 0 ? times().find(t => t > now + near) : times().findLast(t => t < now - near && t > 0);
-    if (found || direction < 0) { now = found ?? (show.begin ? now : 0); reach(); return; }
-    if (show.begin) return;
-    await more(50);
+    if (found || direction < 0) { now = found ?? (session.begin ? now : 0); selectStepNode(); return; }
+    if (session.begin) return;
+    await advance(50);
   }
 }
-function reach() { looked = lesson.at(now)?.[4] ?? looked; }   // whose step it is
-async function creep(ms) { pause(); if (offered === CLOSELY) ms /= 100; if (now + ms * MS > end) await more(ms); now = Math.max(0, Math.min(end, now + ms * MS)); }
+function selectStepNode() { inspectedNode = lesson.at(now)?.[4] ?? inspectedNode; }   // selects the node of the current step
+async function seekBy(ms) { pause(); if (speedChoices === INSPECT_SPEEDS) ms /= 100; if (now + ms * MS > end) await advance(ms); now = Math.max(0, Math.min(end, now + ms * MS)); }
 
-// Pictures.
-function draw(real) {
+// Rendering.
+function draw(frameTime) {
   for (const [name, ring] of Object.entries(rings)) {
     const side = sides[name], section = document.querySelector(`[data-side=${name}]`), state = section.querySelector(".state");
     const lost = until(side.lost, now);
-    ring.t = now; ring.draw(side, Object.keys(side.logs).length ? key : held, now, lost);
-    drawLoss(section, lost, until(side.past, now), until(side.sums, now));
+    ring.t = now; ring.draw(side, Object.keys(side.logs).length ? key : lastKey, now, lost);
+    drawLoss(section, lost, until(side.staleReads, now), until(side.totals, now));
     const unserved = side.unserved(now), waiting = unserved.filter(([, , refused]) => !refused), clients = Object.keys(side.marks).length;
-    const truths = side.truths(key, now);
+    const conflictCount = side.conflictCount(key, now);
     const since = Math.min(...waiting.map(([, from]) => from));
-    const waited = unserved.length ? [] : side.waited(now);
-    const words = waiting.length ? `${waiting.length} of ${clients} wait: ${((now - since) / 1e9).toFixed(1)} s`
-      : unserved.length ? `${unserved.length} of ${clients} not served` : truths > 1 ? `${truths} truths for ${key}` : waited.length ? `${waited.length} of ${clients} waited ${(Math.max(...waited) / 1e9).toFixed(1)} s` : "All are served";
-    if (state.textContent !== words) state.textContent = words;
-    state.className = `state${unserved.length * 2 > clients ? " bad" : unserved.length || truths > 1 ? " warn" : ""}`;
-    const lines = story(side.events, key, now, speed), box = section.querySelector(".story");
-    if (box.dataset.told !== lines.join("|")) {
-      box.dataset.told = lines.join("|");
+    const waited = unserved.length ? [] : side.longestWaits(now);
+    const text = waiting.length ? `${waiting.length} of ${clients} wait: ${((now - since) / 1e9).toFixed(1)} s`
+      : unserved.length ? `${unserved.length} of ${clients} not served` : conflictCount > 1 ? `${conflictCount} versions of ${key}` : waited.length ? `${waited.length} of ${clients} waited ${(Math.max(...waited) / 1e9).toFixed(1)} s` : "Available";
+    if (state.textContent !== text) state.textContent = text;
+    state.className = `state${unserved.length * 2 > clients ? " bad" : unserved.length || conflictCount > 1 ? " warn" : ""}`;
+    const lines = captions(side.events, key, now, speed), box = section.querySelector(".captions");
+    if (box.dataset.lines !== lines.join("|")) {
+      box.dataset.lines = lines.join("|");
       box.replaceChildren(...lines.map(line => Object.assign(document.createElement("p"), {textContent: line})));
     }
   }
   const panel = document.querySelector(".fields");
-  if (panel) drawFields(panel, Object.values(sides)[0], looked, now);
+  if (panel) drawFields(panel, Object.values(sides)[0], inspectedNode, now);
   lesson.draw(now, playing);
-  if (real - drawn > 250 || !playing) { axis.draw(Object.entries(sides).map(([name, side]) => [NAMES[name], side]), key, show.from ?? 0, end, moments()); drawn = real; }
-  axis.point(now);
-  if (show.real) {
-    const busy = Object.values(sides).some(side => within(side.busy, now - SHOWN, now).length);
-    $("real").textContent = busy ? "This machine was too busy: not every wait is a cluster's" : "Real processes: no slow motion, no way back";
+  if (frameTime - timelineDrawnAt > 250 || !playing) { timeline.draw(Object.entries(sides).map(([name, side]) => [TITLES[name], side]), key, session.from ?? 0, end, moments()); timelineDrawnAt = frameTime; }
+  timeline.moveCursor(now);
+  if (session.real) {
+    const busy = Object.values(sides).some(side => within(side.busy, now - TIMELINE_SPAN, now).length);
+    $("real").textContent = busy ? "Machine overloaded: some waits are not caused by the clusters" : "Real processes: no slow motion or rewind";
   }
-  $("clock").textContent = `${(now / 1e9).toFixed(offered === CLOSELY ? 5 : 2)} s`;
+  $("clock").textContent = `${(now / 1e9).toFixed(speedChoices === INSPECT_SPEEDS ? 5 : 2)} s`;
 }
 
-// Hands on a ring: press, press long, drag.
-function grab(svg, ring, side) {
-  let from = null, node = null, message = null, timer = 0, long = false;
+// Pointer input on a ring: click, long press and drag.
+function bindPointer(svg, ring, side) {
+  let from = null, node = null, message = null, timer = 0, isLongPress = false;
   const point = event => { const at = new DOMPoint(event.clientX, event.clientY).matrixTransform(svg.getScreenCTM().inverse()); return [at.x, at.y]; };
-  const over = () => { clearTimeout(timer); from = null; ring.stroke(null); };
+  const endDrag = () => { clearTimeout(timer); from = null; ring.drawDragLine(null); };
   svg.onpointerdown = event => {
     if (event.button) return;
-    from = point(event); node = ring.hit(from); long = false;
-    message = node || show?.real ? null : ring.message(from);
-    if (message) { from = null; pause(); return menu({side, message}, event); }
+    from = point(event); node = ring.nodeAt(from); isLongPress = false;
+    message = node || session?.real ? null : ring.messageAt(from);
+    if (message) { from = null; pause(); return showMenu({side, message}, event); }
     svg.setPointerCapture(event.pointerId);
-    if (node) timer = setTimeout(() => { long = true; menu({node}, event); }, LONG_PRESS);
+    if (node) timer = setTimeout(() => { isLongPress = true; showMenu({node}, event); }, LONG_PRESS_MS);
   };
-  svg.onpointermove = event => { if (from && !node) ring.stroke([from, point(event)]); };
+  svg.onpointermove = event => { if (from && !node) ring.drawDragLine([from, point(event)]); };
   svg.onpointerup = event => {
     if (!from) return;
-    const [a, b] = [from, point(event)]; over();
-    if (node) { if (!long) press(node); return; }
-    const side = show.nodes.filter(each => { const [x, y] = ring.at(each); return (b[0] - a[0]) * (y - a[1]) - (b[1] - a[1]) * (x - a[0]) > 0; });
-    if (Math.hypot(b[0] - a[0], b[1] - a[1]) > 60 && side.length && side.length < show.nodes.length)
-      act("cut", [side, show.nodes.filter(each => !side.includes(each))]);
+    const [a, b] = [from, point(event)]; endDrag();
+    if (node) { if (!isLongPress) clickNode(node); return; }
+    const side = session.nodes.filter(item => { const [x, y] = ring.position(item); return (b[0] - a[0]) * (y - a[1]) - (b[1] - a[1]) * (x - a[0]) > 0; });
+    if (Math.hypot(b[0] - a[0], b[1] - a[1]) > 60 && side.length && side.length < session.nodes.length)
+      runCommand("cut", [side, session.nodes.filter(item => !side.includes(item))]);
   };
-  svg.onpointercancel = over;
-  svg.oncontextmenu = event => { event.preventDefault(); const hit = ring.hit(point(event)); if (hit) menu({node: hit}, event); };
-  svg.onkeydown = event => { const hit = event.target.dataset?.node; if (hit && event.key === "Enter") press(hit); };
+  svg.onpointercancel = endDrag;
+  svg.oncontextmenu = event => { event.preventDefault(); const target = ring.nodeAt(point(event)); if (target) showMenu({node: target}, event); };
+  svg.onkeydown = event => { const target = event.target.dataset?.node; if (target && event.key === "Enter") clickNode(target); };
 }
-function menu(what, event) {
-  const box = $("menu"), {node, message} = what; box.hidden = false; box.className = message ? "message" : "node"; menu.of = what;
-  box.firstElementChild.textContent = message ? `${message.source} to ${message.to}: ${message.called ?? (offered === CLOSELY ? "" : message.what.replaceAll("_", " "))} ${message.text ?? ""}` : node;
+function showMenu(what, event) {
+  const box = $("menu"), {node, message} = what; box.hidden = false; box.className = message ? "message" : "node"; showMenu.of = what;
+  box.firstElementChild.textContent = message ? `${message.source} to ${message.to}: ${message.called ?? (speedChoices === INSPECT_SPEEDS ? "" : message.what.replaceAll("_", " "))} ${message.text ?? ""}` : node;
   box.style.left = `${Math.min(event.clientX, innerWidth - 220)}px`; box.style.top = `${Math.min(event.clientY, innerHeight - 110)}px`;
 }
 $("menu").onclick = event => {
-  const {node, side, message} = menu.of, what = event.target.dataset.do;
+  const {node, side, message} = showMenu.of, what = event.target.dataset.do;
   if (!what) return;
-  message ? redirect(what, side, message.number, message.t) : what === "kill" ? strike(node) : act(what, node);
+  message ? dropOrDelay(what, side, message.number, message.t) : what === "kill" ? killOrRestart(node) : runCommand(what, node);
   $("menu").hidden = true;
 };
-const press = node => { if (offered !== CLOSELY) return strike(node); looked = node; shown = ""; };
+const clickNode = node => { if (speedChoices !== INSPECT_SPEEDS) return killOrRestart(node); inspectedNode = node; lastRenderKey = ""; };
 addEventListener("pointerdown", event => { if (!$("menu").contains(event.target)) $("menu").hidden = true; }, true);
-const strike = node => act(Object.values(sides).some(side => ["down", "paused"].includes(side.role(node, now).role)) ? "start" : "kill", node);
+const killOrRestart = node => runCommand(Object.values(sides).some(side => ["down", "paused"].includes(side.role(node, now).role)) ? "start" : "kill", node);
 
-// Buttons and keys.
-function choice(box, names, chosen, pick) {
-  box.replaceChildren(...names.map(name => { const button = document.createElement("button"); button.textContent = name; button.className = name === chosen ? "on" : ""; button.onclick = () => { pick(name); choice(box, names, name, pick); }; return button; }));
+// Buttons and keyboard shortcuts.
+function drawChoices(box, names, chosen, pick) {
+  box.replaceChildren(...names.map(name => { const button = document.createElement("button"); button.textContent = name; button.className = name === chosen ? "on" : ""; button.onclick = () => { pick(name); drawChoices(box, names, name, pick); }; return button; }));
 }
-function keys() {
+function drawKeyChoices() {
   const logs = Object.values(sides).some(side => Object.keys(side.logs).length) ? ["log"] : [];
-  choice($("keys"), [...new Set([...show.keys, key, ...logs])], key, view);
+  drawChoices($("keys"), [...new Set([...session.keys, key, ...logs])], key, selectView);
 }
-function view(what) {                  // at a key, or at the log; who has none shows the key before
-  if (what !== "log") held = what;
-  key = what; keys();
+function selectView(what) {                  // shows a key or the log; a side without a log keeps showing the previous key
+  if (what !== "log") lastKey = what;
+  key = what; drawKeyChoices();
 }
-function tell(words) { $("notice").hidden = false; $("notice").textContent = words; clearTimeout(tell.timer); tell.timer = setTimeout(() => $("notice").hidden = true, 6000); }
-$("play").onclick = toggle;
-$("back").onclick = () => step(-1); $("next").onclick = () => step(1); $("heal").onclick = () => act("heal");
-$("more").onclick = () => { if (!show?.real) pause(); $("setup").showModal(); };
+function showNotice(text) { $("notice").hidden = false; $("notice").textContent = text; clearTimeout(showNotice.timer); showNotice.timer = setTimeout(() => $("notice").hidden = true, 6000); }
+$("play").onclick = togglePlay;
+$("back").onclick = () => step(-1); $("next").onclick = () => step(1); $("heal").onclick = () => runCommand("heal");
+$("setup-button").onclick = () => { if (!session?.real) pause(); $("setup").showModal(); };
 $("time").onpointerdown = $("time").onpointermove = event => {
-  if (!event.buttons || !show || show.real) return;
+  if (!event.buttons || !session || session.real) return;
   const at = new DOMPoint(event.clientX, event.clientY).matrixTransform($("time").getScreenCTM().inverse());
-  pause(); now = Math.max(0, Math.min(end, axis.moment(at.x)));
+  pause(); now = Math.max(0, Math.min(end, timeline.timeAt(at.x)));
 };
 addEventListener("keydown", event => {
-  if ($("setup").open || event.ctrlKey || event.metaKey || event.altKey || !show) return;
+  if ($("setup").open || event.ctrlKey || event.metaKey || event.altKey || !session) return;
   const leader = () => sides.leader?.leader(now);
-  const inTime = {" ": toggle, ArrowLeft: () => step(-1), ArrowRight: () => step(1), ",": () => creep(-10), ".": () => creep(10)};
-  const done = {...(show.real ? {} : inTime), l: () => leader() && act("kill", leader()), h: () => act("heal"), f: () => document.documentElement.requestFullscreen?.(),
-    k: () => { const all = $("keys").children; all[([...all].findIndex(each => each.className) + 1) % all.length].click(); },
-    g: signs, "?": () => $("more").click()}[event.key] ?? (/^[1-9]$/.test(event.key) && show.nodes[event.key - 1] ? () => strike(show.nodes[event.key - 1]) : null);
+  const timeKeys = {" ": togglePlay, ArrowLeft: () => step(-1), ArrowRight: () => step(1), ",": () => seekBy(-10), ".": () => seekBy(10)};
+  const done = {...(session.real ? {} : timeKeys), l: () => leader() && runCommand("kill", leader()), h: () => runCommand("heal"), f: () => document.documentElement.requestFullscreen?.(),
+    k: () => { const all = $("keys").children; all[([...all].findIndex(item => item.className) + 1) % all.length].click(); },
+    g: toggleLegend, "?": () => $("setup-button").click()}[event.key] ?? (/^[1-9]$/.test(event.key) && session.nodes[event.key - 1] ? () => killOrRestart(session.nodes[event.key - 1]) : null);
   if (done) { event.preventDefault(); done(); }
 });
 
-// Setup.
-function setup() {
-  const form = $("setup").querySelector("form"), begun = show.begun, known = Object.values(show.offered).flatMap(systems => Object.values(systems).flat());
-  form.scenario.replaceChildren(new Option("Hands on: nothing fails by itself", ""), ...show.scenarios.map(([name, question]) => new Option(`${name}: ${question}`, name)));
-  form.scenario.value = begun.scenario; form.seed.value = begun.seed;
-  for (const [family, systems] of Object.entries(show.offered)) {
-    const chosen = Object.keys(systems).filter(title => systems[title].every(each => begun.set.includes(each)));
-    form[family].replaceChildren(new Option("as the lesson has it", ""), ...Object.keys(systems).map(title => new Option(title)));
+// The setup dialog.
+function fillSetupForm() {
+  const form = $("setup").querySelector("form"), options = session.options, known = Object.values(session.offered).flatMap(systems => Object.values(systems).flat());
+  form.scenario.replaceChildren(new Option("Free play: inject faults yourself", ""), ...session.scenarios.map(([name, question]) => new Option(`${name}: ${question}`, name)));
+  form.scenario.value = options.scenario; form.seed.value = options.seed;
+  for (const [family, systems] of Object.entries(session.offered)) {
+    const chosen = Object.keys(systems).filter(title => systems[title].every(item => options.set.includes(item)));
+    form[family].replaceChildren(new Option("lesson default", ""), ...Object.keys(systems).map(title => new Option(title)));
     form[family].value = chosen.sort((a, b) => systems[b].length - systems[a].length)[0] ?? "";
   }
-  const rest = begun.set.filter(each => !known.includes(each));
+  const rest = options.set.filter(item => !known.includes(item));
   for (const name of ["n", "w", "r", "quorum"]) {
-    const at = rest.findIndex(each => each.startsWith(`${name}=`));
+    const at = rest.findIndex(item => item.startsWith(`${name}=`));
     form[name].value = at < 0 ? "" : rest.splice(at, 1)[0].split("=")[1];
   }
   form.set.value = rest.join("\n");
@@ -283,26 +283,26 @@ function setup() {
 $("setup").querySelector("form").onsubmit = async event => {
   if (event.submitter.value !== "begin") return;
   event.preventDefault();
-  const form = event.target, set = [...Object.entries(show.offered).flatMap(([family, systems]) => systems[form[family].value] ?? []), ...["n", "w", "r", "quorum"].filter(name => form[name].value).map(name => `${name}=${form[name].value}`),
-    ...form.set.value.split("\n").map(each => each.trim()).filter(Boolean)];
+  const form = event.target, set = [...Object.entries(session.offered).flatMap(([family, systems]) => systems[form[family].value] ?? []), ...["n", "w", "r", "quorum"].filter(name => form[name].value).map(name => `${name}=${form[name].value}`),
+    ...form.set.value.split("\n").map(item => item.trim()).filter(Boolean)];
   const problem = await open({scenario: form.scenario.value, ...(form.seed.value ? {seed: +form.seed.value} : {}), set, log: []});
-  $("wrong").textContent = problem ?? "";
+  $("setup-error").textContent = problem ?? "";
   if (!problem) { $("setup").close(); play(); }
 };
 
-// Something to see before there is anything to show.
-fill($("legend").lastElementChild);
-const signs = () => $("legend").hidden = !$("legend").hidden;
-$("signs").onclick = signs;
-function wait(words) { $("loading").textContent = words; $("loading").hidden = $("legend").hidden = !words; }
-document.addEventListener("loading", event => wait(event.detail));
-const five = [1, 2, 3, 4, 5];
-stage({nodes: five.map(each => `n${each}`), clients: Object.fromEntries(five.map(each => [`c${each}`, `n${each}`])), systems: {leader: "…", leaderless: "…"}, one_leader: true});
+// Draw a placeholder while the engine starts.
+drawLegend($("legend").lastElementChild);
+const toggleLegend = () => $("legend").hidden = !$("legend").hidden;
+$("legend-button").onclick = toggleLegend;
+function showLoading(text) { $("loading").textContent = text; $("loading").hidden = $("legend").hidden = !text; }
+document.addEventListener("loading", event => showLoading(event.detail));
+const placeholders = [1, 2, 3, 4, 5];
+buildSides({nodes: placeholders.map(item => `n${item}`), clients: Object.fromEntries(placeholders.map(item => [`c${item}`, `n${item}`])), systems: {leader: "…", leaderless: "…"}, one_leader: true});
 for (const name in rings) rings[name].draw(sides[name], key, 0, []);
-addEventListener("hashchange", () => open(wanted()));
+addEventListener("hashchange", () => open(optionsFromUrl()));
 try {
-  ask = await connect();
-  const late = setTimeout(() => wait("Starting the clusters."), 700), problem = await open(wanted());
-  clearTimeout(late); wait("");
-  problem ? tell(problem) : requestAnimationFrame(tick);
-} catch (error) { tell(`This page cannot begin: ${error.message}`); }
+  request = await connect();
+  const slowStartTimer = setTimeout(() => showLoading("Starting the clusters."), 700), problem = await open(optionsFromUrl());
+  clearTimeout(slowStartTimer); showLoading("");
+  problem ? showNotice(problem) : requestAnimationFrame(tick);
+} catch (error) { showNotice(`The page failed to start: ${error.message}`); }

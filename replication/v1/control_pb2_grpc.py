@@ -93,43 +93,43 @@ class ControlServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def ListContents(self, request, context):
-        """What this replica holds, key by key, without the values.
+        """Lists the keys and versions of this replica, without the values.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Command(self, request, context):
-        """What an operator asks of the cluster. Answered when it is done, or refused as operations are: a
-        node that is not the one to ask answers with NotLeader and a hint.
+        """Runs an operator command and responds when it is done. Errors are those of storage operations:
+        the wrong node responds with NotLeader and a leader hint.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SetClockFault(self, request, context):
-        """Puts the clocks that the core is shown wrong; nothing set puts them right.
+        """Injects a fault into the core's clocks; an empty request heals it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def SetDiskFault(self, request, context):
-        """Makes the disk slow, stuck or full; nothing set makes it well.
+        """Makes the disk slow, stalled or full; an empty request heals it.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def ListProbes(self, request, context):
-        """The latest probes that came here, if the nodes were told to send any.
+        """Lists the latest latency probes that this node received, if probes are enabled.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def LosePower(self, request, context):
-        """Takes away what was never synced and does nothing any more, until it is killed.
+        """Simulates power loss: discards unsynced writes and halts until the process is killed.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

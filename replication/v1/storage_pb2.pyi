@@ -41,19 +41,19 @@ class _ConsistencyEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Consisten
     CONSISTENCY_ALL: _Consistency.ValueType  # 3
     """leaderless: all N replicas"""
     CONSISTENCY_ANY: _Consistency.ValueType  # 4
-    """leaderless, writes: any node at all, a hint counts"""
+    """leaderless, writes: any node; a hint counts"""
     CONSISTENCY_LINEARIZABLE: _Consistency.ValueType  # 5
     """leader: confirmed by a majority (Raft dissertation §6.4)"""
     CONSISTENCY_LEASE: _Consistency.ValueType  # 6
-    """leader: by clock and lease, no message (dissertation §6.4.1)"""
+    """leader: lease read, without messages (dissertation §6.4.1)"""
     CONSISTENCY_LOCAL: _Consistency.ValueType  # 7
-    """leader: what the asked node has applied; may be stale"""
+    """leader: the contacted node's applied state; may be stale"""
     CONSISTENCY_LOCAL_QUORUM: _Consistency.ValueType  # 8
     """leaderless: a majority of the replicas in the coordinator's region"""
 
 class Consistency(_Consistency, metaclass=_ConsistencyEnumTypeWrapper):
-    """Unspecified means the default of the cluster. A level that a backend cannot give is refused with
-    INVALID_ARGUMENT.
+    """Unspecified means the cluster's default. A level that the backend does not support is rejected
+    with INVALID_ARGUMENT.
     """
 
 CONSISTENCY_UNSPECIFIED: Consistency.ValueType  # 0
@@ -64,13 +64,13 @@ CONSISTENCY_QUORUM: Consistency.ValueType  # 2
 CONSISTENCY_ALL: Consistency.ValueType  # 3
 """leaderless: all N replicas"""
 CONSISTENCY_ANY: Consistency.ValueType  # 4
-"""leaderless, writes: any node at all, a hint counts"""
+"""leaderless, writes: any node; a hint counts"""
 CONSISTENCY_LINEARIZABLE: Consistency.ValueType  # 5
 """leader: confirmed by a majority (Raft dissertation §6.4)"""
 CONSISTENCY_LEASE: Consistency.ValueType  # 6
-"""leader: by clock and lease, no message (dissertation §6.4.1)"""
+"""leader: lease read, without messages (dissertation §6.4.1)"""
 CONSISTENCY_LOCAL: Consistency.ValueType  # 7
-"""leader: what the asked node has applied; may be stale"""
+"""leader: the contacted node's applied state; may be stale"""
 CONSISTENCY_LOCAL_QUORUM: Consistency.ValueType  # 8
 """leaderless: a majority of the replicas in the coordinator's region"""
 Global___Consistency: _TypeAlias = Consistency  # noqa: Y015
@@ -84,31 +84,31 @@ class _UpdateEnumTypeWrapper(_enum_type_wrapper._EnumTypeWrapper[_Update.ValueTy
     UPDATE_UNSPECIFIED: _Update.ValueType  # 0
     """replaces what `context` covers"""
     UPDATE_INCREMENT: _Update.ValueType  # 1
-    """`value` is an integer in decimals, which is added to a counter"""
+    """adds `value`, a decimal integer, to a counter"""
     UPDATE_ADD: _Update.ValueType  # 2
-    """`value` is an element, without a comma, which is added to a set"""
+    """adds `value`, which must not contain a comma, to a set"""
     UPDATE_REMOVE: _Update.ValueType  # 3
-    """`value` is an element; it goes as far as `context` covers its additions"""
+    """removes the additions of the element `value` that `context` covers"""
 
 class Update(_Update, metaclass=_UpdateEnumTypeWrapper):
-    """What a put does with the value that the key holds. REPLACE is the only one that every backend
-    offers. The others make the key a counter or a set, which the replicas merge: they need no read
-    before them, and leave no siblings. Both are read as one version, see GetResponse.
+    """How a put changes the stored value. Every backend supports replacing it. The other updates make
+    the key a counter or a set (a CRDT) that replicas merge: they need no preceding read and create
+    no siblings. Both are read as one version; see GetResponse.
     """
 
 UPDATE_UNSPECIFIED: Update.ValueType  # 0
 """replaces what `context` covers"""
 UPDATE_INCREMENT: Update.ValueType  # 1
-"""`value` is an integer in decimals, which is added to a counter"""
+"""adds `value`, a decimal integer, to a counter"""
 UPDATE_ADD: Update.ValueType  # 2
-"""`value` is an element, without a comma, which is added to a set"""
+"""adds `value`, which must not contain a comma, to a set"""
 UPDATE_REMOVE: Update.ValueType  # 3
-"""`value` is an element; it goes as far as `context` covers its additions"""
+"""removes the additions of the element `value` that `context` covers"""
 Global___Update: _TypeAlias = Update  # noqa: Y015
 
 @_typing.final
 class WriteId(_message.Message):
-    """Names one write of one client for ever. Retries carry the same id."""
+    """The unique id of one write of one client. Retries carry the same id."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -141,7 +141,7 @@ class Dot(_message.Message):
     ACTOR_FIELD_NUMBER: _builtins.int
     COUNTER_FIELD_NUMBER: _builtins.int
     actor: _builtins.str
-    """the node and a number: every life of a node is an actor of its own"""
+    """the node and its process lifetime: every restart creates a new actor"""
     counter: _builtins.int
     def __init__(
         self,
@@ -172,14 +172,14 @@ class Version(_message.Message):
     value: _builtins.bytes
     tombstone: _builtins.bool
     timestamp_ns: _builtins.int
-    """leaderless, where it decides: clock of the coordinator, Unix time"""
+    """leaderless, last-write-wins: Unix time on the coordinator's clock"""
     update: Global___Update.ValueType
-    """not REPLACE: of a counter or a set; in a response, all of it"""
+    """set for a counter or a set; a response then holds the whole value"""
     @_builtins.property
     def write_id(self) -> Global___WriteId: ...
     @_builtins.property
     def dot(self) -> Global___Dot:
-        """leaderless, dvv"""
+        """leaderless, with dotted version vectors"""
 
     def __init__(
         self,
@@ -201,7 +201,7 @@ Global___Version: _TypeAlias = Version  # noqa: Y015
 
 @_typing.final
 class Served(_message.Message):
-    """Who served an operation."""
+    """The node and the replicas that served an operation."""
 
     DESCRIPTOR: _descriptor.Descriptor
 
@@ -212,11 +212,11 @@ class Served(_message.Message):
     FIRST_KEY_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     term: _builtins.int
-    """leader"""
+    """leader: the node's term"""
     log_index: _builtins.int
-    """leader: of the write, or the index the read was made at"""
+    """leader: log index of the write, or of the state that was read"""
     first_key: _builtins.str
-    """leader: of the range of keys that `node` leads; empty: from the first key on"""
+    """leader: first key of the range that `node` leads; empty: the first range"""
     @_builtins.property
     def replicas(self) -> _containers.RepeatedCompositeFieldContainer[Global___Replica]:
         """leaderless: the replicas whose answers were counted"""
@@ -246,7 +246,7 @@ class Replica(_message.Message):
     FALLBACK_FIELD_NUMBER: _builtins.int
     node: _builtins.str
     fallback: _builtins.bool
-    """stood in for a primary of the key (sloppy quorum)"""
+    """a fallback node for a primary replica of the key (sloppy quorum)"""
     def __init__(
         self,
         *,
@@ -274,7 +274,7 @@ class GetRequest(_message.Message):
     r: _builtins.int
     """leaderless: replicas to wait for, 1 to N; 0 = as `consistency` says"""
     pr: _builtins.int
-    """leaderless: how many of them must be primaries; 0 = as the cluster is set"""
+    """leaderless: how many of them must be primary replicas; 0 = cluster default"""
     def __init__(
         self,
         *,
@@ -300,15 +300,15 @@ class GetResponse(_message.Message):
     SERVED_FIELD_NUMBER: _builtins.int
     RESOLVED_FIELD_NUMBER: _builtins.int
     context: _builtins.bytes
-    """opaque: what this read has seen; pass it to the next write of the key"""
+    """opaque causal context of this read; pass it to the next write of the key"""
     resolved: _builtins.bytes
-    """leaderless: what a registered merge makes of the live versions"""
+    """Leaderless: the live versions, combined by a registered merge function."""
     @_builtins.property
     def versions(self) -> _containers.RepeatedCompositeFieldContainer[Global___Version]:
-        """Empty: the key was never written (or its tombstone is purged). One live version: the value.
-        Only tombstones: deleted. More than one: siblings, concurrent writes that nobody reconciled.
-        A counter is one version, a number in decimals; so is a set, its elements in order of their
-        bytes, joined by commas. Plain versions of the same key stand beside them as siblings.
+        """Empty: the key was never written, or its tombstone was purged. One live version: the value.
+        Only tombstones: deleted. More than one: siblings, that is, unresolved concurrent writes. A
+        counter is one version with a decimal number. A set is one version with its elements, sorted
+        bytewise and joined by commas. Plain versions of the same key appear as their siblings.
         """
 
     @_builtins.property
@@ -346,12 +346,12 @@ class PutRequest(_message.Message):
     key: _builtins.str
     value: _builtins.bytes
     context: _builtins.bytes
-    """of the read this write is based on; empty: based on nothing"""
+    """causal context of the preceding read; empty: a blind write"""
     consistency: Global___Consistency.ValueType
     w: _builtins.int
     """leaderless: replicas to wait for, 1 to N; 0 = as `consistency` says"""
     pw: _builtins.int
-    """leaderless: how many of them must be primaries; 0 = as the cluster is set"""
+    """leaderless: how many of them must be primary replicas; 0 = cluster default"""
     update: Global___Update.ValueType
     @_builtins.property
     def write_id(self) -> Global___WriteId:
@@ -385,14 +385,14 @@ class PutResponse(_message.Message):
     SERVED_FIELD_NUMBER: _builtins.int
     DOT_FIELD_NUMBER: _builtins.int
     context: _builtins.bytes
-    """The request's context and this write, not what the writer has not read. Of an increment the
-    request's context alone: the write stands for others too.
+    """Covers the request's context and this write, but no version that the writer has not read. For
+    an increment it is only the request's context, since the version includes other increments.
     """
     @_builtins.property
     def served(self) -> Global___Served: ...
     @_builtins.property
     def dot(self) -> Global___Dot:
-        """leaderless, dvv"""
+        """leaderless, with dotted version vectors"""
 
     def __init__(
         self,
@@ -528,8 +528,8 @@ Global___CompareAndSetResponse: _TypeAlias = CompareAndSetResponse  # noqa: Y015
 
 @_typing.final
 class TransactRequest(_message.Message):
-    """One shot, without a session or a lock. Who wants to change what was read asks twice: first for
-    `reads`, then for `writes` with what was read in `checks`. (etcd's Txn works the same way.)
+    """A one-shot transaction, without a session or locks, like etcd's Txn. A read-modify-write takes
+    two calls: one with `reads`, then one with `writes` and the values read in `checks`.
     """
 
     DESCRIPTOR: _descriptor.Descriptor
@@ -542,7 +542,7 @@ class TransactRequest(_message.Message):
     consistency: Global___Consistency.ValueType
     @_builtins.property
     def reads(self) -> _containers.RepeatedScalarFieldContainer[_builtins.str]:
-        """keys; nothing else may be asked then"""
+        """keys to read; excludes `checks` and `writes`"""
 
     @_builtins.property
     def checks(self) -> _containers.RepeatedCompositeFieldContainer[Global___TransactCheck]:
@@ -550,11 +550,11 @@ class TransactRequest(_message.Message):
 
     @_builtins.property
     def writes(self) -> _containers.RepeatedCompositeFieldContainer[Global___TransactWrite]:
-        """each key once"""
+        """at most one per key"""
 
     @_builtins.property
     def write_id(self) -> Global___WriteId:
-        """of the first write; the next ones have the following numbers"""
+        """id of the first write; the others have consecutive sequence numbers"""
 
     def __init__(
         self,
@@ -656,9 +656,9 @@ class PipelineRequest(_message.Message):
     OPERATIONS_FIELD_NUMBER: _builtins.int
     SENT_NS_FIELD_NUMBER: _builtins.int
     sent_ns: _builtins.int
-    """When it was handed to the connection, on the monotonic clock of the machine. Only from a caller
-    on the node's own machine: the time in buffers between them then counts as waiting, and against
-    every timeout. 0: not told, the operations are taken for new.
+    """Send time on the machine's monotonic clock; set it only on the node's own machine. Time in
+    buffers then counts as queueing delay and against every timeout. 0: unknown; waiting starts on
+    arrival.
     """
     @_builtins.property
     def operations(self) -> _containers.RepeatedCompositeFieldContainer[Global___PipelineOperation]: ...
@@ -690,7 +690,7 @@ class PipelineOperation(_message.Message):
     number: _builtins.int
     """chosen by the caller, unique among its operations in flight"""
     timeout_ms: _builtins.int
-    """from when it was sent; 0 = the node's own limit"""
+    """counted from the send time; 0 = the node's default"""
     @_builtins.property
     def get(self) -> Global___GetRequest: ...
     @_builtins.property
@@ -729,7 +729,7 @@ class PipelineResponse(_message.Message):
     RESULTS_FIELD_NUMBER: _builtins.int
     LEFT_NS_FIELD_NUMBER: _builtins.int
     left_ns: _builtins.int
-    """when the first result was there, on the monotonic clock of the machine"""
+    """when the first result was ready, on the machine's monotonic clock"""
     @_builtins.property
     def results(self) -> _containers.RepeatedCompositeFieldContainer[Global___PipelineResult]: ...
     def __init__(

@@ -98,15 +98,16 @@ class StorageServiceServicer(object):
         raise NotImplementedError('Method not implemented!')
 
     def Transact(self, request, context):
-        """Reads several keys, or changes several: all at one moment, or nothing.
+        """Reads or writes several keys atomically.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')
         raise NotImplementedError('Method not implemented!')
 
     def Pipeline(self, request_iterator, context):
-        """The same operations, numbered by the caller, many to a message, answered in any order. For load:
-        a unary call costs 30 to 100 times the CPU of an operation on this stream.
+        """Streams the same operations in batches. The caller numbers them, and results arrive in any
+        order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
+        operation.
         """
         context.set_code(grpc.StatusCode.UNIMPLEMENTED)
         context.set_details('Method not implemented!')

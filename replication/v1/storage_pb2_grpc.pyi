@@ -48,10 +48,11 @@ class StorageServiceStub:
     CompareAndSet: _grpc.UnaryUnaryMultiCallable[_storage_pb2.CompareAndSetRequest, _storage_pb2.CompareAndSetResponse]
     """Stores a value if the key still holds the expected one."""
     Transact: _grpc.UnaryUnaryMultiCallable[_storage_pb2.TransactRequest, _storage_pb2.TransactResponse]
-    """Reads several keys, or changes several: all at one moment, or nothing."""
+    """Reads or writes several keys atomically."""
     Pipeline: _grpc.StreamStreamMultiCallable[_storage_pb2.PipelineRequest, _storage_pb2.PipelineResponse]
-    """The same operations, numbered by the caller, many to a message, answered in any order. For load:
-    a unary call costs 30 to 100 times the CPU of an operation on this stream.
+    """Streams the same operations in batches. The caller numbers them, and results arrive in any
+    order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
+    operation.
     """
 
 @_typing.type_check_only
@@ -66,10 +67,11 @@ class StorageServiceAsyncStub(StorageServiceStub):
     CompareAndSet: _aio.UnaryUnaryMultiCallable[_storage_pb2.CompareAndSetRequest, _storage_pb2.CompareAndSetResponse]  # type: ignore[assignment]
     """Stores a value if the key still holds the expected one."""
     Transact: _aio.UnaryUnaryMultiCallable[_storage_pb2.TransactRequest, _storage_pb2.TransactResponse]  # type: ignore[assignment]
-    """Reads several keys, or changes several: all at one moment, or nothing."""
+    """Reads or writes several keys atomically."""
     Pipeline: _aio.StreamStreamMultiCallable[_storage_pb2.PipelineRequest, _storage_pb2.PipelineResponse]  # type: ignore[assignment]
-    """The same operations, numbered by the caller, many to a message, answered in any order. For load:
-    a unary call costs 30 to 100 times the CPU of an operation on this stream.
+    """Streams the same operations in batches. The caller numbers them, and results arrive in any
+    order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
+    operation.
     """
 
 class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
@@ -111,7 +113,7 @@ class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
         request: _storage_pb2.TransactRequest,
         context: _ServicerContext,
     ) -> _typing.Union[_storage_pb2.TransactResponse, _abc.Awaitable[_storage_pb2.TransactResponse]]:
-        """Reads several keys, or changes several: all at one moment, or nothing."""
+        """Reads or writes several keys atomically."""
 
     @_abc_1.abstractmethod
     def Pipeline(
@@ -119,8 +121,9 @@ class StorageServiceServicer(metaclass=_abc_1.ABCMeta):
         request_iterator: _MaybeAsyncIterator[_storage_pb2.PipelineRequest],
         context: _ServicerContext,
     ) -> _typing.Union[_abc.Iterator[_storage_pb2.PipelineResponse], _abc.AsyncIterator[_storage_pb2.PipelineResponse]]:
-        """The same operations, numbered by the caller, many to a message, answered in any order. For load:
-        a unary call costs 30 to 100 times the CPU of an operation on this stream.
+        """Streams the same operations in batches. The caller numbers them, and results arrive in any
+        order. Use it for high throughput: a unary call costs 30 to 100 times the CPU of a streamed
+        operation.
         """
 
 def add_StorageServiceServicer_to_server(servicer: StorageServiceServicer, server: _typing.Union[_grpc.Server, _aio.Server]) -> None: ...

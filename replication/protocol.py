@@ -75,7 +75,7 @@ Response: TypeAlias = StorageResponse | control_pb2.CommandResponse
 
 
 class Family(StrEnum):
-    """The two ways to replicate that are compared."""
+    """The two replication styles that are compared: leader-based and leaderless."""
 
     LEADER = "leader"
     LEADERLESS = "leaderless"
@@ -195,7 +195,7 @@ def begin_life(saved: Saved, anywhere: int) -> Life:
     restart may still arrive. So all requests take their ids from here. (Ids within a term or an
     epoch need not, since no two lifetimes lead the same one.)
 
-    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, which has to
+    Lifetimes are counted on disk. On an empty disk the count begins at ``anywhere``, which must
     differ from start to start.
     """
     stored = saved.get("meta", b"life")
@@ -367,7 +367,9 @@ class Backend:
 
 def of_one_key(body: _T | storage_pb2.TransactRequest) -> _T:
     """Narrow the type to a single-key request; ``check`` has already rejected transactions."""
-    assert not isinstance(body, storage_pb2.TransactRequest), "its promises have no transactions"
+    assert not isinstance(body, storage_pb2.TransactRequest), (
+        "this backend does not support transactions"
+    )
     return body
 
 
@@ -411,7 +413,7 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
         if not 1 <= key_bytes <= KEY_BYTES_MAX:
             return f"the key has {key_bytes} bytes, expected 1 to {KEY_BYTES_MAX}"
     if not is_read(body):
-        assert not isinstance(body, storage_pb2.GetRequest), "it would be a read"
+        assert not isinstance(body, storage_pb2.GetRequest), "a get is always a read"
         if not body.write_id.client_id or body.write_id.sequence < 1:
             return "write_id needs a client_id and a sequence from 1"
         id_bytes = len(body.write_id.client_id.encode())
@@ -430,7 +432,7 @@ def check(backend: Backend, promises: Promises, body: RequestBody) -> str | None
 
 
 def _misshapen(body: storage_pb2.TransactRequest, keys: int) -> str | None:
-    """Return an error message if a transaction that names ``keys`` keys is malformed, or None."""
+    """Return an error message if a transaction is malformed or names too many keys, or None."""
     if bool(body.reads) == bool(body.writes) or (body.reads and body.checks):
         return "a transaction either reads keys, or writes keys after its checks"
     if keys > TRANSACTION_KEYS_MAX:

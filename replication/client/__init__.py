@@ -2,7 +2,7 @@
 
     session       one client's routing and retries (pure): the same on real and on virtual nodes
     requests      builds requests, and records responses in the history (pure)
-    reading_back  the final reads of all keys after healing (pure)
+    final_reads   the final reads of all keys after healing (pure)
     command       routing and retries of an operator's command (pure)
     grpc_client   attempts over gRPC: unary calls, or one ``Pipeline`` stream to each node
 

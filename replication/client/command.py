@@ -23,7 +23,7 @@ class CommandSession:
         self, nodes: Sequence[NodeId], first: NodeId | None, request: control_pb2.CommandRequest
     ) -> None:
         """``first`` is tried first, then ``nodes`` round-robin."""
-        assert nodes, "there is somebody to ask"
+        assert nodes, "at least one node is required"
         self.request = request
         self.node = first or nodes[0]  # target of the next attempt
         self.attempts = 0
@@ -48,17 +48,17 @@ class CommandSession:
         if not (removal and self._unsure and isinstance(self.error, NoMember)):
             return None
         return control_pb2.CommandResponse(
-            words=f"an earlier attempt had done it ({self.error.message})"
+            words=f"already done by an earlier attempt ({self.error.message})"
         )
 
     def words(self, response: control_pb2.CommandResponse) -> str:
         """Describe the response, as evidence that the command took effect."""
-        asked = f" (asked {self.attempts + 1} times)" if self.attempts else ""
-        return f"{response.served.node or self.node} answered: {response.words or 'done'}{asked}"
+        suffix = f" ({self.attempts + 1} attempts)" if self.attempts else ""
+        return f"{response.served.node or self.node} answered: {response.words or 'done'}{suffix}"
 
     def problem(self) -> str:
         """Describe why the command failed."""
-        assert self.error is not None, "there was an attempt"
+        assert self.error is not None, "no attempt has failed yet"
         return f"{self.node} refused: {self.error.message or self.error.reason}"
 
     def _after(self) -> NodeId:
@@ -105,4 +105,4 @@ def looks(status: control_pb2.NodeStatus) -> str:
     """Describe a node's role: "n4 is leader in term 7"."""
     role = event_pb2.Role.Name(status.role).removeprefix("ROLE_").lower().replace("_", "-")
     term = f" in term {status.term}" if status.term else ""
-    return f"{status.node} is {role}{term}" + ("" if status.serving else " and does not serve yet")
+    return f"{status.node} is {role}{term}" + ("" if status.serving else " and is not serving yet")

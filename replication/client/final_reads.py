@@ -37,7 +37,7 @@ def readers(
     keys: Sequence[str],
     turn: int,
 ) -> Work:
-    """Return readers that divide ``keys`` and start at different nodes; ``turn`` counts from 0."""
+    """Return readers that share ``keys`` and start at different nodes; attempts count from 0."""
     key_count = len(plan.keys())
     work = []
     for number in range(min(READERS, len(keys))):

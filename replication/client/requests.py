@@ -93,7 +93,7 @@ _WITH_CONTEXT = storage_pb2.PutResponse | storage_pb2.DeleteResponse
 
 
 def record_response(operation: Operation, response: StorageResponse, asked: str) -> None:
-    """Copy the response of node ``asked`` into ``operation``."""
+    """Copy the response of the contacted node into ``operation``."""
     served = response.served
     operation.node = served.node or asked
     operation.term = served.term or None
@@ -187,7 +187,7 @@ def derived(
 ) -> tuple[PlannedOperation, NothingRead | None]:
     """Complete ``planned`` from the ``values`` that the client has read (None: no read result).
 
-    ``beside`` has the values of a second key that the update depends on
+    The last argument has the values of a second key that the update depends on
     (``PlannedOperation.beside``). An operation that cannot be derived is returned unchanged, with
     the error.
     """
@@ -199,7 +199,7 @@ def derived(
     swaps = planned.kind is OperationKind.COMPARE_AND_SET
     if planned.expects_last and (swaps or planned.only_checks):
         if values is not None and len(values) > 1:
-            return planned, NothingRead("the read that it builds on found siblings")
+            return planned, NothingRead("the preceding read returned siblings")
         if values is not None:
             planned = replace(planned, expected=values[0] if values else None)
     return planned, None

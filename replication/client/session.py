@@ -172,7 +172,7 @@ class Session:
         ``has_leader``: the node that accepts a write also gets the next ones. In a multi-leader
         cluster each client stays with its own leader.
         """
-        assert client.home in nodes, f"{client.home} is no node"
+        assert client.home in nodes, f"{client.home} is not a node"
         if family is Family.LEADERLESS:
             nodes = client.local_nodes or nodes
         start = nodes.index(client.home)
@@ -349,7 +349,7 @@ class Session:
         assert self._node is None, "no attempt is outstanding"
         self._round = []
         node = self._next or self._in_turn(now_ns)
-        assert node is not None, "a new round has somebody to ask"
+        assert node is not None, "a new round always has a node to try"
         return self._ask_in_time(now_ns, node)
 
     def abandon(self) -> Operation | None:
@@ -394,7 +394,7 @@ class Session:
                     return candidate
         self._last = self._order[-1]  # the home node is next in turn
         node = self._in_turn(now_ns)
-        assert node is not None, "a new round has somebody to ask"
+        assert node is not None, "a new round always has a node to try"
         return node
 
     def _in_turn(self, now_ns: int) -> NodeId | None:
@@ -444,7 +444,7 @@ class Session:
 
     def _ask(self, now_ns: int, node: NodeId) -> Attempt:
         assert self._operation is not None, "an operation is in progress"
-        assert self._request is not None, "it has a request"
+        assert self._request is not None, "the operation has a request"
         left_ns = self._deadline_ns - now_ns
         if self._retries > 0 or not self._operation.kind.is_write:
             wait_ns = max(self._silence_ns_min, 2 * self._took_ns)
@@ -533,7 +533,7 @@ class Session:
     def _give_up(self, now_ns: int) -> Finished:
         operation, error = self._operation, self._error
         assert operation is not None, "an operation is in progress"
-        assert error is not None, "there is a reason to give up"
+        assert error is not None, "giving up requires an error"
         self._operation = None
         definite = not operation.kind.is_write or (error.definite and not self._unsure_attempts)
         operation.outcome = Outcome.FAIL if definite else Outcome.UNKNOWN

@@ -49,9 +49,9 @@ class SeenVersion:
     """One version that a read returned, or that a replica holds."""
 
     write_id: str  # id of the write that made the version: "client:sequence"
-    tombstone: bool = False
+    tombstone: bool = False  # whether the version marks a deleted key
     dot: str | None = None  # dot of the version in a dotted version vector: "actor:counter"
-    value: str | None = None
+    value: str | None = None  # value of the version; None: a tombstone, or not recorded
     timestamp_ns: int | None = None  # last-write-wins timestamp, from the coordinator's clock
 
 
@@ -60,14 +60,14 @@ class Operation:
     """One operation of one client, from its intended start to its outcome."""
 
     index: int  # number of the operation, unique in the history and ascending by invocation
-    client: str
-    kind: OperationKind
-    key: str
-    phase: Phase
+    client: str  # name of the client that issued the operation
+    kind: OperationKind  # operation type: get, put, delete or compare-and-set
+    key: str  # key that the operation reads or writes
+    phase: Phase  # phase of the run in which the operation was issued
     intended_ns: int  # scheduled start time; latency is measured from here
     invoke_ns: int  # time at which the operation was handed to the client session
     complete_ns: int | None  # completion time; None: the run ended first
-    outcome: Outcome
+    outcome: Outcome  # result as known to the client: ok, fail or unknown
     value: str | None = None  # for a write, the value written
     expected: str | None = None  # for a compare-and-set, the expected value; None: key absent
     write_id: str | None = None  # for a write, its id: "client:sequence"
@@ -78,14 +78,14 @@ class Operation:
     consistency: str | None = None  # consistency level, if requested explicitly
     replicas_asked: int = 0  # leaderless: explicit R or W; 0: set by the consistency level
     node: str | None = None  # node that served the operation, or else was contacted last
-    term: int | None = None
-    log_index: int | None = None
+    term: int | None = None  # leader-based: term that the responding node reported
+    log_index: int | None = None  # leader-based: log index of the write, or of the state read
     replicas: list[str] = field(default_factory=list)  # leaderless: replicas that formed the quorum
     fallbacks: list[str] = field(default_factory=list)  # fallback nodes in the (sloppy) quorum
     dot: str | None = None  # for a write under dotted version vectors, its dot
     error: str | None = None  # error class (replication/errors.py)
-    message: str | None = None
-    attempts: int = 1
+    message: str | None = None  # text of the error
+    attempts: int = 1  # requests sent for the operation, including retries and redirects
     redirects: int = 0  # attempts that ended in NotLeader
     repeats: int = 0  # for a write, retries after an attempt that may have taken effect
     turned_ns: int | None = None  # time of the last retry; None: no retry
@@ -106,10 +106,10 @@ class Operation:
 class NodeEvent:
     """A state transition that a node reported; ``fields``: protos/replication/v1/event.proto."""
 
-    time_ns: int
-    node: str
+    time_ns: int  # time of the event
+    node: str  # node that reported the event
     name: str  # event type: "role_changed", "election_started", ...
-    fields: dict[str, Any] = field(default_factory=dict)
+    fields: dict[str, Any] = field(default_factory=dict)  # details, depending on the event type
 
     def number(self, name: str) -> int:
         """Return an integer field; 0 if the node omitted it."""
@@ -123,14 +123,14 @@ class FaultRecord:
     number: int  # position of the fault in the plan, from 1
     kind: str  # fault type: "kill", "pause", "partition", ...
     words: str  # description of the fault: "kill the leader (n3)"
-    planned_ns: int
+    planned_ns: int  # scheduled injection time
     injected_ns: int | None  # injection time; None: injection failed, see `problem`
-    healed_ns: int | None
+    healed_ns: int | None  # time at which the fault was healed; None: never
     nodes: list[str] = field(default_factory=list)  # nodes killed, paused or isolated
     sides: list[list[str]] = field(default_factory=list)  # nodes and clients by partition side
     evidence: list[str] = field(default_factory=list)  # observations that show the fault's effect
     effective: bool = False  # whether there is evidence that the fault took effect
-    problem: str | None = None
+    problem: str | None = None  # error message if the fault did not go as planned
     takes_down: bool = False  # whether the fault's nodes were down until healing, or permanently
     momentary: bool = False  # whether the fault ends by itself, like a restart or a command
     deafens: bool = False  # one-way partition: the fault's nodes can send but not receive
@@ -140,28 +140,30 @@ class FaultRecord:
 class ReplicaContents:
     """The versions of one key on one replica at a moment."""
 
-    node: str
-    key: str
+    node: str  # node that stores the replica
+    key: str  # key whose versions are listed
     owner: bool  # whether the node is a designated replica of the key
-    versions: list[SeenVersion] = field(default_factory=list)
+    versions: list[SeenVersion] = field(default_factory=list)  # stored versions of the key
 
 
 @dataclass(slots=True)
 class ContentsSample:
     """A comparison of the replicas of all keys, at one moment while the cluster settles."""
 
-    time_ns: int
-    keys: int
+    time_ns: int  # time of the comparison
+    keys: int  # number of keys compared
     differing: list[str]  # keys whose replicas differ or could not be queried
     unreachable: list[str] = field(default_factory=list)  # nodes that did not answer
 
 
 @dataclass(slots=True)
 class LinkTotals:
-    messages: int = 0
-    bytes: int = 0
-    frames: int = 0
-    dropped: int = 0
+    """Total traffic between the nodes during a run."""
+
+    messages: int = 0  # messages sent between nodes
+    bytes: int = 0  # total size of the messages sent between nodes
+    frames: int = 0  # network frames sent; one frame carries a batch of messages
+    dropped: int = 0  # messages between nodes that were dropped
     bytes_between_regions: int = 0  # bytes sent between regions, included in the total
 
 
@@ -186,12 +188,12 @@ class DriverReport:
     delayed them.
     """
 
-    planned: int = 0
-    sent: int = 0
-    send_lag_ns_p50: int = 0
-    send_lag_ns_p99: int = 0
+    planned: int = 0  # operations in the plan
+    sent: int = 0  # operations that the load driver started
+    send_lag_ns_p50: int = 0  # median delay from an operation's scheduled to its actual start
+    send_lag_ns_p99: int = 0  # 99th percentile of the delay from scheduled to actual start
     cpu_share: float = 0.0  # fraction of one core that the load driver used during the workload
-    generator_bound: bool = False
+    generator_bound: bool = False  # whether the load driver, not the cluster, was the bottleneck
     clients: int = 0  # clients with a fixed schedule (open loop); 0: closed loop
 
 
@@ -218,19 +220,21 @@ class MachineReport:
 
 @dataclass(slots=True)
 class History:
-    family: str
-    backend: str
+    """Everything recorded while one cluster ran a scenario."""
+
+    family: str  # replication style: "leader" or "leaderless"
+    backend: str  # name of the backend, such as "raft"
     title: str  # display name of the backend
-    promises: Promises
-    simulated: bool
-    seed: int
-    nodes: list[str]
+    promises: Promises  # guarantees of the cluster with its settings
+    simulated: bool  # whether the run was a deterministic simulation
+    seed: int  # random seed of the run
+    nodes: list[str]  # names of the nodes
     clients: dict[str, str]  # client -> its home node
-    load_start_ns: int
+    load_start_ns: int  # start of the workload, including its warm-up
     measure_start_ns: int  # start of measurement: load_start_ns plus the warm-up
-    load_end_ns: int
+    load_end_ns: int  # end of the workload
     heal_ns: int  # time by which all faults were healed and the workload had ended
-    settle_end_ns: int
+    settle_end_ns: int  # end of the wait for the replicas to converge
     regions: dict[str, str] = field(default_factory=dict)  # node or client -> its region, if any
     closed_loop: bool = False  # whether clients send on each response rather than on a schedule
     workload: str = "register"  # data type of values: register, counter, set, append, ...
@@ -238,27 +242,27 @@ class History:
     # In a control run, (number, start, end) of each omitted fault, relative to load_start_ns.
     control_windows: list[tuple[int, int, int]] | None = None
     wall_start_ns: int = 0  # Unix time at the start of the run
-    settings: dict[str, Any] = field(default_factory=dict)
+    settings: dict[str, Any] = field(default_factory=dict)  # backend settings by name
     configuration: str = ""  # summary of the settings that determine the result, for column headers
     client_policy: dict[str, str] = field(default_factory=dict)  # client routing and retry policy
-    interrupted: bool = False
+    interrupted: bool = False  # whether the run was stopped before its planned end
     problems: list[str] = field(default_factory=list)  # errors that broke the run itself
     conditions: str = ""  # for a real database: its failover mechanism and non-default settings
     polled_every_ns: int = 0  # interval of polling for the leader; 0: nodes report their own events
     simulated_disks: bool = False  # whether a real database ran on disks that sync instantly
-    fdatasync_ns_p50: int | None = None
-    fdatasync_ns_p99: int | None = None
-    driver: DriverReport = field(default_factory=DriverReport)
-    machine: MachineReport = field(default_factory=MachineReport)
-    links: LinkTotals = field(default_factory=LinkTotals)
-    node_cpu_seconds: dict[str, float] = field(default_factory=dict)
+    fdatasync_ns_p50: int | None = None  # median fdatasync latency of the disk, if measured
+    fdatasync_ns_p99: int | None = None  # 99th percentile of the disk's fdatasync latency
+    driver: DriverReport = field(default_factory=DriverReport)  # statistics of the load driver
+    machine: MachineReport = field(default_factory=MachineReport)  # CPU contention during the run
+    links: LinkTotals = field(default_factory=LinkTotals)  # traffic between nodes
+    node_cpu_seconds: dict[str, float] = field(default_factory=dict)  # node -> CPU time used
     counters: dict[str, dict[str, int]] = field(default_factory=dict)  # node -> name -> count
     # One-way delays in nanoseconds by leg ("write", "acknowledgement", "read", "response",
     # "forward", "backward", "own", "queue", "request", "reply"), sampled; see ``delays``.
     delays: dict[str, list[int]] = field(default_factory=dict)
-    replication_lag: LagSamples = field(default_factory=LagSamples)
-    operations: list[Operation] = field(default_factory=list)
-    faults: list[FaultRecord] = field(default_factory=list)
-    events: list[NodeEvent] = field(default_factory=list)
-    samples: list[ContentsSample] = field(default_factory=list)
+    replication_lag: LagSamples = field(default_factory=LagSamples)  # lags of acknowledged writes
+    operations: list[Operation] = field(default_factory=list)  # all client operations
+    faults: list[FaultRecord] = field(default_factory=list)  # all planned faults
+    events: list[NodeEvent] = field(default_factory=list)  # all node events, in time order
+    samples: list[ContentsSample] = field(default_factory=list)  # replica comparisons over time
     contents: list[ReplicaContents] = field(default_factory=list)  # replica state at the end

@@ -51,7 +51,7 @@ class Arrow:
 
     sender: str
     receiver: str
-    words: str
+    words: str  # label of the arrow
     since: int | None = None
     until: int | None = None
     kind: Literal["", "answer", "wrong", "early", "lost", "late"] = ""
@@ -64,7 +64,7 @@ class Row:
 
     at_ns: int
     node: str
-    words: str
+    words: str  # description of the step
     label: str = ""  # shown next to the node if no arrow describes the step
     content: list[tuple[str, str]] = field(default_factory=list)  # of the message received
     changes: list[tuple[str, str, str]] = field(default_factory=list)  # (name, old, new)
@@ -78,7 +78,7 @@ class Trace:
     """The few steps of a run that show why a guarantee was violated."""
 
     headline: str
-    words: str
+    words: str  # description of the violation
     causes: list[str]
     key: str | None
     clients: list[str]

@@ -11,11 +11,11 @@ DRIFT_PPM_MAX = 200_000
 class NodeClock:
     """A node's clocks. Use only on the event loop's thread."""
 
-    __slots__ = ("_clock", "_right")
+    __slots__ = ("_clock", "_is_accurate")
 
     def __init__(self) -> None:
         self._clock = FaultyClock()
-        self._right = True  # both clocks equal the machine's: the fast path
+        self._is_accurate = True  # both clocks equal the machine's: the fast path
 
     def true_ns(self) -> int:
         """Return the machine's monotonic time, which all nodes and the runner share."""
@@ -23,7 +23,7 @@ class NodeClock:
 
     def now(self) -> Instant:
         """Return the time as the core sees it."""
-        if self._right:
+        if self._is_accurate:
             return Instant(time.monotonic_ns(), time.time_ns())
         true_ns = time.monotonic_ns()
         shown = self._clock.instant(true_ns)
@@ -41,7 +41,7 @@ class NodeClock:
     def set(self, fault: ClockFault) -> None:
         true_ns = time.monotonic_ns()
         self._clock.set(true_ns, fault)
-        self._right = fault == ClockFault() and self._clock.local_ns(true_ns) == true_ns
+        self._is_accurate = fault == ClockFault() and self._clock.local_ns(true_ns) == true_ns
 
 
 def problems(fault: ClockFault) -> list[str]:

@@ -48,7 +48,7 @@ def build_settings(backend: "Backend", values: Mapping[str, Any], members: int) 
 
 
 def build(kind: Any, values: Mapping[str, Any], owner: str) -> Any:
-    """Return the dataclass ``kind`` with these values; raise ConfigError listing every problem."""
+    """Return a dataclass instance with these values; raise ConfigError listing every problem."""
     hints = get_type_hints(kind)
     known = {spec.name: spec for spec in fields(kind)}
     problems = [f"{name} is not a setting of {owner}" for name in sorted(values.keys() - known)]
@@ -83,7 +83,7 @@ def _resolve(hint: Any, value: Any) -> Any:
 
 
 EXIT_OK = 0
-EXIT_CONFIG = 2  # the configuration is wrong, or the address or the folder is taken
+EXIT_CONFIG = 2  # the configuration is wrong, or the address or the folder is in use
 EXIT_BUG = 70  # an exception out of the core or the host: the traceback is in the log
 EXIT_SYSTEM = 71  # the operating system refused a write or a sync of the store
 EXIT_DATA_LOSS = 74  # the store is corrupt: the log says DATA_LOSS
@@ -100,7 +100,7 @@ MADE_FILE = "store.made"  # marker next to the store: records that a store was c
 EVENTS_FILE = "events.jsonl"
 PROGRESS_FILE = "progress.jsonl"
 
-ZYGOTE_MESSAGE_MAX = 256  # bytes of one message between a launcher and a zygote
+ZYGOTE_MESSAGE_MAX = 256  # bytes of one message between a launcher and the fork server
 
 SYNC_ALWAYS = "always"  # a write is synced to disk before any dependent effect is performed
 SYNC_OFF = "off"  # it is only handed to the operating system: survives kill -9, not power loss
@@ -114,7 +114,7 @@ class NodeConfig:
 
     node: str
     address: str  # host:port where this node serves clients; it listens to peers on the same host
-    addresses: Mapping[str, str]  # where the nodes find each other, this one and spares included
+    addresses: Mapping[str, str]  # peer address of every node, including this one and spares
     backend: str  # package.module:attribute; a registered name would cost a scan at start-up
     folder: str  # exists; holds the store and the events of this node alone
     secret: str  # required from ControlService callers and from peers
@@ -149,7 +149,7 @@ class NodeConfig:
         try:
             values = json.loads(text)
         except ValueError as error:
-            raise ConfigError([f"not JSON: {error}"]) from None
+            raise ConfigError([f"invalid JSON: {error}"]) from None
         if not isinstance(values, dict):
             raise ConfigError([f"expected an object, got {type(values).__name__}"])
         config: NodeConfig = build(cls, values, "a node")
@@ -162,7 +162,7 @@ class NodeConfig:
         """Yield a message for each inconsistent or invalid value."""
         for name in (self.node, *self.spares):
             if name not in self.addresses:
-                yield f"addresses has no address of {name!r}"
+                yield f"addresses has no entry for node {name!r}"
         named = {f"addresses.{name}": address for name, address in self.addresses.items()}
         for name, address in {"address": self.address, **named}.items():
             if not isinstance(address, str) or not address.rpartition(":")[2].isdigit():

@@ -27,7 +27,7 @@ class Performer:
     """Performs the effects of one core, on the thread that owns the core."""
 
     def __init__(self, store: Store, outlet: "HostNode", syncer: "DiskThread | None") -> None:
-        """``outlet`` gets released effects. Without a ``syncer``, a write counts as durable."""
+        """Released effects go to the node. Without a disk thread, writes count as durable."""
         self._store = store
         self._outlet = outlet
         self._syncer = syncer
@@ -120,7 +120,7 @@ class DiskThread:
         synced: Callable[[int], None],
         failed: Callable[[BaseException], None],
     ) -> None:
-        """Start the thread; ``synced`` and ``failed`` are called on ``loop``."""
+        """Start the thread; both callbacks run on ``loop``."""
         self._store = store
         self._loop = loop
         self._synced = synced
@@ -132,7 +132,7 @@ class DiskThread:
         self._thread.start()
 
     def request(self) -> None:
-        """Sync everything appended so far, then call ``synced``. One request is open at a time."""
+        """Sync everything appended so far, then run the callback. One request at a time."""
         self._requests.put(_SYNC)
 
     def compact(self) -> None:

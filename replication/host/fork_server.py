@@ -99,7 +99,7 @@ def _be_node(
         for number, stream in enumerate(streams):
             os.dup2(stream, number)
             os.close(stream)
-        # Set the name shown by ps and top: all nodes inherit the zygote's command line.
+        # Set the name shown by ps and top: all nodes inherit the fork server's command line.
         ctypes.CDLL(None).prctl(_PR_SET_NAME, f"node {config.parent.name}".encode(), 0, 0, 0)
         from replication.host.main import run_and_exit
 

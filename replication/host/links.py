@@ -49,7 +49,7 @@ class _Connection(asyncio.Protocol):
     transport: asyncio.Transport
 
     def __init__(self, take: Callable[[bytes], None]) -> None:
-        """``take`` gets each frame; it raises DecodeError or ConnectionError to disconnect."""
+        """The callback gets each frame, and raises DecodeError or ConnectionError to disconnect."""
         self.take = take
         self.bytes_max = HELLO_BYTES_MAX  # of a frame
         self.ended: asyncio.Future[str] = asyncio.get_running_loop().create_future()  # the reason
@@ -59,7 +59,7 @@ class _Connection(asyncio.Protocol):
         self.transport = transport  # type: ignore[assignment]  # uvloop's is no asyncio subclass
 
     def connection_lost(self, error: Exception | None) -> None:
-        self.end(str(error or "the peer ended the connection"))
+        self.end(str(error or "the peer closed the connection"))
 
     def data_received(self, data: bytes) -> None:
         self._data += data
@@ -67,7 +67,7 @@ class _Connection(asyncio.Protocol):
             while len(self._data) >= 4 and not self.ended.done():
                 size = int.from_bytes(self._data[:4], "big")
                 if size > self.bytes_max:
-                    reason = f"a frame of {size} bytes, at most {self.bytes_max} are taken"
+                    reason = f"frame of {size} bytes exceeds the limit of {self.bytes_max}"
                     raise ConnectionError(reason)
                 if len(self._data) < 4 + size:
                     break
@@ -75,7 +75,7 @@ class _Connection(asyncio.Protocol):
                 del self._data[: 4 + size]
                 self.take(frame)
         except DecodeError:
-            self.end("a message is not of this backend's type")
+            self.end("cannot decode the message for this backend")
         except ConnectionError as error:
             self.end(str(error))
 
@@ -96,14 +96,14 @@ class Incoming(_Connection):
         self._links = links
         self._secret = secret.encode()
         loop = asyncio.get_running_loop()
-        self._hurry = loop.call_later(HELLO_SECONDS, self.end, "it does not say who it is")
+        self._hurry = loop.call_later(HELLO_SECONDS, self.end, "handshake timed out")
 
     def _take_hello(self, frame: bytes) -> None:
         hello = peer_pb2.Hello.FromString(frame)
         if not hmac.compare_digest(hello.secret.encode(), self._secret):
-            raise ConnectionError("the secret is not the cluster's")
+            raise ConnectionError("wrong cluster secret")
         if hello.sender not in self._links:
-            raise ConnectionError(f"{hello.sender!r} is no peer of this node")
+            raise ConnectionError(f"{hello.sender!r} is not a peer of this node")
         self._link = self._links[hello.sender]
         self._hurry.cancel()
         self._link.called(self)
@@ -168,9 +168,9 @@ class Link:
     def start(
         self, receive: Receive, failed: Callable[[BaseException], None], *, at_once: bool = True
     ) -> None:
-        """Connect (``at_once``, or with the first message), and stay connected, until ``stop``.
+        """Connect now or on the first message, and stay connected until ``stop``.
 
-        ``receive`` gets the peer's messages; ``failed`` gets any unexpected error of the link.
+        ``receive`` gets the peer's messages; the other callback gets any unexpected error.
         """
         self._receive = receive
 
@@ -311,7 +311,7 @@ class Link:
                     socket.IPPROTO_TCP, socket.TCP_USER_TIMEOUT, VANISHED_MS
                 )
             except OSError as error:
-                self._lost(str(error) or "it takes too long to connect")
+                self._lost(str(error) or "connection timed out")
             else:
                 try:
                     # A connection alone proves nothing: the kernel accepts it for a process that is
@@ -401,14 +401,14 @@ def _send(link: Link, probe: peer_pb2.Probe) -> None:
 
 
 def _pass(gate: Gate, accept: Callable[[_T], None], message: _T, size: int) -> None:
-    """Apply the gate's fault: deliver each surviving copy, now or at its due time."""
+    """Apply a link fault: deliver each surviving copy, now or at its due time."""
     now_ns = time.monotonic_ns()  # the clock of the loop
     for delay_ns in gate.delays_ns(size, now_ns):
         if delay_ns == 0:
             accept(message)
         else:
             gate.in_flight += 1
-            # Use the gate's clock reading, so that throttled messages stay in order.
+            # Reuse the same clock reading, so that throttled messages stay in order.
             due_s = (now_ns + delay_ns) / 1e9
             asyncio.get_running_loop().call_at(due_s, _arrive, gate, accept, message)
 

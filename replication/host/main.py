@@ -47,14 +47,14 @@ async def _serve(config: NodeConfig) -> int:
     loop = asyncio.get_running_loop()
     stop_reason: asyncio.Future[str] = loop.create_future()
 
-    def tell(reason: str) -> None:
+    def request_stop(reason: str) -> None:
         if not stop_reason.done():
             stop_reason.set_result(reason)
 
     # Installed first, so that a SIGTERM during start-up also exits cleanly.
     for number in (signal.SIGTERM, signal.SIGINT):
-        loop.add_signal_handler(number, tell, number.name)
-    watch_stdin(loop, lambda: tell("the launcher is gone"))
+        loop.add_signal_handler(number, request_stop, number.name)
+    watch_stdin(loop, lambda: request_stop("the launcher is gone"))
     process = HostProcess(config)
     await process.start()
     _spare_the_collector()

@@ -1,4 +1,4 @@
-"""The owner of a core: the only code that calls it, one turn at a time.
+"""The event loop of a node: the only code that calls the core, one batch of inputs per turn.
 
 Inputs (peer messages, client operations) wait in a bounded inbox until the next turn, which
 processes all of them. Peers and clients have separate bounds, so that a flood of operations cannot
@@ -87,7 +87,7 @@ class AnswerSink(Protocol):
     """Receives the result of an operation."""
 
     def complete(self, token: int, result: Response | OperationError) -> None:
-        """Take the result; ``token`` is what was given to ``submit``."""
+        """Handle the result; ``token`` is the value passed to ``submit``."""
 
 
 class HostNode:
@@ -337,7 +337,7 @@ class HostNode:
             self.fail(error)
         self._loop.call_later(CHECK_SECONDS, self._check_regularly)
 
-    # ---- outlet of effects.Performer -------------------------------------------------------
+    # ---- called by the effect executor -----------------------------------------------------
 
     def send(self, effect: Send) -> None:
         """Hand a message to its link. The same message to several peers is serialised once.
@@ -355,7 +355,7 @@ class HostNode:
 
     def reply(self, effect: Reply) -> None:
         waiting = self._sinks.pop(effect.request_id, None)
-        assert waiting is not None, f"request {effect.request_id} was answered before"
+        assert waiting is not None, f"request {effect.request_id} was answered twice"
         sink, token = waiting
         sink.complete(token, effect.result)
         if self._stopping and not self._sinks and not self._drained.done():

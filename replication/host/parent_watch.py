@@ -31,14 +31,14 @@ def die_with_launcher() -> None:
 
 
 def watch_stdin(loop: asyncio.AbstractEventLoop, ended: Callable[[], None]) -> None:
-    """Call ``ended`` once when stdin, a pipe from the launcher, reaches end of file.
+    """Run the callback once when stdin, a pipe from the launcher, reaches end of file.
 
     Raises ConfigError if stdin is not a pipe: the launcher's exit would go unnoticed.
     """
     descriptor = sys.stdin.fileno() if sys.stdin is not None else -1
     mode = os.fstat(descriptor).st_mode if descriptor >= 0 else 0
     if not (stat.S_ISFIFO(mode) or stat.S_ISSOCK(mode)):
-        raise ConfigError(["stdin is no pipe from a launcher"])
+        raise ConfigError(["stdin must be a pipe from the launcher"])
 
     def readable() -> None:
         if not os.read(descriptor, 4096):

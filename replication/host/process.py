@@ -63,8 +63,10 @@ class HostProcess:
         """
         self._config = config
         backend = load_backend(config.backend)
-        assert backend.create is not None, "a real database has processes of its own"
-        assert backend.message_type is not None, "cores send messages of one type"
+        assert backend.create is not None, (
+            "the backend has no core: real databases run their own processes"
+        )
+        assert backend.message_type is not None, "the backend must declare its message type"
         settings = build_settings(backend, config.settings, len(config.members))
         promises = backend.promises(settings, len(config.members))
         check_request = partial(check, backend, promises)
@@ -207,4 +209,4 @@ def _refuse_taken(host: str, port: int) -> None:
     with socket.socket(socket.AF_INET6 if ":" in host else socket.AF_INET) as probe:
         probe.settimeout(0.5)
         if probe.connect_ex((host, port)) == 0:
-            raise ConfigError([f"another process listens on {host}:{port}"])
+            raise ConfigError([f"another process is listening on {host}:{port}"])

@@ -1,8 +1,8 @@
 """A grpc.aio server that accepts waiting calls in batches, and lazy server reflection.
 
 grpc.aio requests calls from gRPC's C core one at a time. However many calls are waiting, each then
-gets a node turn to itself, with its own peer frames and syncs. This server keeps CALLS requests
-outstanding, so that waiting calls arrive together.
+gets a node turn to itself, with its own peer frames and syncs. This server keeps PREFETCHED_CALLS
+requests outstanding, so that waiting calls arrive together.
 
 It relies on grpcio internals that are unchanged from 1.76 to 1.86.
 """
@@ -17,7 +17,7 @@ import grpc.aio
 from grpc._cython import cygrpc
 from grpc.aio import _server
 
-CALLS = 64
+PREFETCHED_CALLS = 64
 
 
 _REFLECTION = "/grpc.reflection.v1alpha.ServerReflection/ServerReflectionInfo"
@@ -59,7 +59,7 @@ class _CallsAhead(cygrpc.AioServer):  # type: ignore[misc]  # it has no known ty
 
     async def _request_call(self) -> Any:
         """Return the next call; grpc.aio asks for one after the other."""
-        while len(self._asked) < CALLS:
+        while len(self._asked) < PREFETCHED_CALLS:
             task = asyncio.create_task(super()._request_call())
             # At shutdown all these tasks fail, and most are never awaited.
             task.add_done_callback(lambda task: task.cancelled() or task.exception())

@@ -69,7 +69,8 @@ class Edge(grpc.aio.ServerInterceptor):
 
 async def _refuse(_requests: Any, context: grpc.aio.ServicerContext[Any, Any]) -> None:
     await context.abort(
-        grpc.StatusCode.UNAUTHENTICATED, f"metadata {SECRET_METADATA} is not the cluster's secret"
+        grpc.StatusCode.UNAUTHENTICATED,
+        f"metadata {SECRET_METADATA} does not match the cluster secret",
     )
 
 
@@ -336,7 +337,9 @@ class ControlService(control_pb2_grpc.ControlServiceServicer):
             joins = request.add_member.node if kind == "add_member" else request.replace_member.by
             nodes = sorted({self._node.core.status().node, *self._node.links})
             if joins not in nodes:
-                raise InvalidRequest(f"{joins!r} cannot join: the nodes are {', '.join(nodes)}")
+                raise InvalidRequest(
+                    f"{joins!r} cannot join: unknown node; known nodes are {', '.join(nodes)}"
+                )
         return await _perform(self._node, self._check, request, context)
 
     async def SetClockFault(

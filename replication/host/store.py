@@ -120,7 +120,7 @@ class DiskFault:
         with self._changed:  # locked, so the caller of set() learns whether a write failed
             if self.full:
                 self.refused_write = True
-                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), "the disk, on purpose")
+                raise OSError(errno.ENOSPC, os.strerror(errno.ENOSPC), "injected disk fault")
 
     def on_sync(self) -> None:
         """Block for as long as the fault delays a sync."""
@@ -207,12 +207,12 @@ def recover(data: bytes) -> Recovered:
     if len(data) < HEADER_BYTES or data.count(0) == len(data):
         # A crash while the file was being created, before anything was acknowledged.
         if data.count(0) < len(data) and not MAGIC.startswith(data[: len(MAGIC)]):
-            raise CorruptStore("the first bytes are not those of a store")
+            raise CorruptStore("invalid header: the file is not a store log")
         return Recovered(torn_bytes=len(data))
     if data.startswith(MAGIC[:-1]) and data[len(MAGIC) - 1] > MAGIC[-1]:
         raise CorruptStore(f"written by a later version, in format {data[len(MAGIC) - 1]}: upgrade")
     if not data.startswith(file_header(salt)):
-        raise CorruptStore("the first bytes are not those of a store, or damaged")
+        raise CorruptStore("invalid header: the file is damaged or is not a store log")
     recovered = Recovered(salt=salt, end=HEADER_BYTES)
     names: dict[int, str] = {}
     while (payload := _payload_at(data, recovered.salt, recovered.end)) is not None:
@@ -241,7 +241,7 @@ def _refuse_damage(data: bytes, found: Recovered) -> None:
     while candidate != -1:
         if _payload_at(data, found.salt, candidate) is not None:
             raise CorruptStore(
-                f"the frame at offset {found.end} is damaged, yet one at {candidate} is intact"
+                f"the frame at offset {found.end} is corrupt, but the one at {candidate} is valid"
             )
         candidate = data.find(MARKER, candidate + 1)
 
@@ -265,7 +265,7 @@ def _apply(payload: memoryview, found: Recovered, names: dict[int, str]) -> None
             found.spaces.setdefault(names[number], Space())
             found.numbers[names[number]] = number
         else:
-            raise CorruptStore(f"a record of kind {kind}: written by a newer release?")
+            raise CorruptStore(f"unknown record kind {kind}; was it written by a newer release?")
 
 
 STEP_BYTES = 256 * 1024  # written between two syncs of the log: under a millisecond of work
@@ -382,8 +382,8 @@ class Store:
         size = self._path.stat().st_size if self._path.exists() else 0
         if size < HEADER_BYTES and self._path.with_name(MADE_FILE).exists():
             os.close(self._folder_fd)
-            what = "is empty" if self._path.exists() else "is gone"
-            raise CorruptStore(f"{self._path} {what}, and this node has had data")
+            state = "is empty" if self._path.exists() else "is missing"
+            raise CorruptStore(f"{self._path} {state}, but this node has stored data before")
 
     def _recover(self) -> None:
         self._path.with_suffix(".new").unlink(missing_ok=True)  # from an unfinished compaction
@@ -440,7 +440,7 @@ class Store:
 
     def _define(self, name: str, parts: list[bytes]) -> Space:
         number = len(self._numbers)
-        assert number < SPACES_MAX, "spaces are few and fixed; keys are many"
+        assert number < SPACES_MAX, "too many spaces: use a few spaces with many keys"
         parts.append(space_record(number, name))
         self._numbers[name] = number
         self._spaces[name] = Space()

@@ -1,8 +1,8 @@
 """Node logic shared by real processes and the simulator.
 
-admission  admission control: load shedding by queueing delay
-clock      a node's clocks, with injected faults
-gate       message faults on a link
-messages   protobuf envelopes for events, operations and results
-events     events as plain JSON values
+admission    admission control: load shedding by queueing delay
+clock        a node's clocks, with injected faults
+link_faults  message faults on a link
+messages     protobuf envelopes for events, operations and results
+events       events as plain JSON values
 """

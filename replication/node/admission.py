@@ -8,7 +8,7 @@ nothing, and the client can retry on another node or a little later.
 
 from replication.errors import Overloaded
 
-WAIT_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
+QUEUE_DELAY_NS_MAX = 75_000_000  # a quarter of Raft's shortest election timeout
 
 
 def refusal(waited_ns: int, left_ns: int) -> Overloaded | None:
@@ -18,6 +18,6 @@ def refusal(waited_ns: int, left_ns: int) -> Overloaded | None:
     """
     if left_ns <= 0:
         return Overloaded("the deadline passed before the operation was begun")
-    if waited_ns > WAIT_NS_MAX:
+    if waited_ns > QUEUE_DELAY_NS_MAX:
         return Overloaded(f"the node is behind: the operation waited {waited_ns // 1_000_000} ms")
     return None

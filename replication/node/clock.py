@@ -26,14 +26,14 @@ class FaultyClock:
     """
 
     __slots__ = (
-        *("_fault", "_gained_ns", "_local_ns", "_own_offset_ns", "_own_ppm", "_strobe_ns"),
+        *("_fault", "_gained_ns", "_local_ns", "_base_offset_ns", "_base_ppm", "_strobe_ns"),
         *("_true_ns", "ppm", "wall_offset_ns"),
     )
 
     def __init__(self, wall_offset_ns: int = 0, ppm: int = 0) -> None:
         """Set the fault-free baseline: the wall clock's lead and the drift of both clocks."""
-        self._own_offset_ns = self.wall_offset_ns = wall_offset_ns
-        self._own_ppm = self.ppm = ppm
+        self._base_offset_ns = self.wall_offset_ns = wall_offset_ns
+        self._base_ppm = self.ppm = ppm
         self._true_ns = 0  # when the fault last changed
         self._local_ns = 0  # the monotonic reading then
         self._gained_ns = 0  # how much of that is due to faults
@@ -75,7 +75,7 @@ class FaultyClock:
         self.wall_offset_ns += fault.offset_ns - self._fault.offset_ns
         if not fault.drift_ppm:
             # Correct the wall clock; the monotonic clock keeps what it gained.
-            self.wall_offset_ns = self._own_offset_ns + fault.offset_ns - self._gained_ns
-        self.ppm = self._own_ppm + fault.drift_ppm
+            self.wall_offset_ns = self._base_offset_ns + fault.offset_ns - self._gained_ns
+        self.ppm = self._base_ppm + fault.drift_ppm
         self._strobe_ns = fault.strobe_ns
         self._fault = fault

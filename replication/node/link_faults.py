@@ -13,7 +13,7 @@ from typing import Any
 
 from replication.v1 import event_pb2
 
-DELAYED_MAX = 100_000  # per gate; beyond it a message counts as lost
+DELAYED_MAX = 100_000  # per link direction; beyond it a message counts as lost
 BACKLOG_NS_MAX = 2_000_000_000  # of a throttled link; a message that would wait longer is dropped
 
 _AT_ONCE = (0,)
@@ -61,13 +61,13 @@ class Gate:
     """One direction of one link: decides for each message whether it passes and how late."""
 
     __slots__ = (
-        *("_free_ns", "_rng", "delayed", "dropped", "duplicated", "fault", "in_flight"),
+        *("_busy_until_ns", "_rng", "delayed", "dropped", "duplicated", "fault", "in_flight"),
         *("reordered", "throttled"),
     )
 
     def __init__(self, rng: Random) -> None:
         self._rng = rng
-        self._free_ns = 0  # when a throttled link will have sent its backlog
+        self._busy_until_ns = 0  # when a throttled link will have sent its backlog
         self.fault: Fault | None = None  # None: no fault, the common case
         self.dropped = 0
         self.delayed = 0
@@ -103,11 +103,11 @@ class Gate:
         if delay_ns is None:
             return _LOST
         if fault.bytes_per_s:
-            free_ns = max(self._free_ns, now_ns) + size * 1_000_000_000 // fault.bytes_per_s
+            free_ns = max(self._busy_until_ns, now_ns) + size * 1_000_000_000 // fault.bytes_per_s
             if free_ns - now_ns > BACKLOG_NS_MAX:
                 self.dropped += 1
                 return _LOST
-            self._free_ns = free_ns
+            self._busy_until_ns = free_ns
             self.throttled += 1
             delay_ns += free_ns - now_ns
         random = self._rng.random
@@ -121,7 +121,7 @@ class Gate:
 
 
 def by_link(rules: Iterable[Any], *ends: str) -> dict[tuple[Any, ...], Fault]:
-    """Group ``rules`` by the fields named in ``ends``; return each link's combined fault."""
+    """Group ``rules`` by the named fields; return each link's combined fault."""
     grouped: dict[tuple[Any, ...], list[object]] = {}
     for rule in rules:
         grouped.setdefault(tuple(getattr(rule, end) for end in ends), []).append(rule)

@@ -1,4 +1,4 @@
-"""Who may know whom. Read from the source, so that no import order hides it."""
+"""Dependency rules between packages, checked on the source so that import order cannot matter."""
 
 import ast
 import re
@@ -32,11 +32,10 @@ PURE = (
     "replication/analysis",
     "replication/formats",
 )
-# Loading a scenario and spreading seeds over processes are the shells of two pure rooms. The others
-# give asyncio virtual time.
+# Impure modules in pure packages: the first loads scenario files, and the others run asyncio in
+# virtual time.
 SHELLS = {
     "replication/plan/load.py",
-    "replication/fuzz/pool.py",
     "replication/simulation/loop.py",
     "replication/simulation/cluster.py",
 }
@@ -46,7 +45,7 @@ IMPURE_MODULES = {
 }
 
 
-def modules(*places: str) -> list[Path]:
+def source_files(*places: str) -> list[Path]:
     found: list[Path] = []
     for place in places:
         path = ROOT / place
@@ -54,113 +53,135 @@ def modules(*places: str) -> list[Path]:
     return [path for path in found if "_pb2" not in path.name]
 
 
-def imported(path: Path) -> Iterator[tuple[str, list[str]]]:
-    """Yield (module, names) for every import in the file, wherever it stands."""
+def imports_in(path: Path) -> Iterator[tuple[str, list[str]]]:
+    """Yield (module, names) for every import in the file, at any nesting level."""
     for node in ast.walk(ast.parse(path.read_text())):
         if isinstance(node, ast.Import):
             for alias in node.names:
                 yield alias.name, []
         elif isinstance(node, ast.ImportFrom):
-            assert node.level == 0, f"{path}: relative imports hide who knows whom"
+            assert node.level == 0, f"{path}: relative imports hide dependencies"
             yield node.module or "", [alias.name for alias in node.names]
 
 
-def needed(path: Path) -> Iterator[str]:
-    """Yield the modules of this repository that a file imports, annotations aside."""
+def dependencies(path: Path, *, type_checking: bool = False) -> Iterator[str]:
+    """Yield the modules that a file imports; ``type_checking`` includes annotation-only imports."""
     tree = ast.parse(path.read_text())
     for node in ast.walk(tree):
-        if isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING":
+        is_guard = isinstance(node, ast.If) and ast.unparse(node.test) == "TYPE_CHECKING"
+        if is_guard and not type_checking:
             node.body = []
     for node in ast.walk(tree):
         match node:
             case ast.Import(names=names):
-                yield from (each.name for each in names)
+                yield from (alias.name for alias in names)
             case ast.ImportFrom(module=str(module), names=names):
-                inside = [f"{module}.{each.name}" for each in names]
-                yield from (each if module_file(each) else module for each in inside)
+                inside = [f"{module}.{alias.name}" for alias in names]
+                yield from (target if module_file(target) else module for target in inside)
 
 
 def module_file(name: str) -> Path | None:
     place = ROOT / name.replace(".", "/")
-    found = [each for each in (place.with_suffix(".py"), place / "__init__.py") if each.is_file()]
+    found = [file for file in (place.with_suffix(".py"), place / "__init__.py") if file.is_file()]
     return found[0] if found else None
 
 
 def module_name(path: Path) -> str:
-    return relative(path).removesuffix(".py").removesuffix("/__init__").replace("/", ".")
+    return relative_path(path).removesuffix(".py").removesuffix("/__init__").replace("/", ".")
 
 
-def relative(path: Path) -> str:
+def relative_path(path: Path) -> str:
     return str(path.relative_to(ROOT))
 
 
-def test_the_rooms_exist() -> None:
-    assert all(modules(place) for place in PURE)
+def test_listed_packages_and_exemptions_exist() -> None:
+    assert all(source_files(place) for place in PURE)
+    assert [name for name in (*PURE, *SHELLS) if not (ROOT / name).exists()] == []
 
 
 @pytest.mark.parametrize("place", PURE)
-def test_pure_rooms_touch_no_clock_no_chance_no_network(place: str) -> None:
-    for path in modules(place):
-        if relative(path) in SHELLS:
+def test_pure_packages_use_no_clock_randomness_or_network(place: str) -> None:
+    for path in source_files(place):
+        if relative_path(path) in SHELLS:
             continue
-        for module, names in imported(path):
+        for module, names in imports_in(path):
             top = module.split(".")[0]
-            # A seeded generator that is handed in is not chance.
+            # A seeded generator that is passed in is deterministic.
             if top == "random" and names == ["Random"]:
                 continue
-            assert top not in IMPURE_MODULES, f"{relative(path)} imports {module}"
+            assert top not in IMPURE_MODULES, f"{relative_path(path)} imports {module}"
 
 
 @pytest.mark.parametrize(("family", "other"), [("leader", "leaderless"), ("leaderless", "leader")])
-def test_families_know_the_seam_and_nothing_else(family: str, other: str) -> None:
+def test_protocols_import_only_the_backend_interface(family: str, other: str) -> None:
     databases = ("engines.engine", "engines.transaction", "engines.open_transactions")
     node = ("node.messages", "node.progress")
-    seam = ("protocol", "promises", "errors", *databases, "v1", *node, "values")
-    allowed = tuple(f"replication.{each}" for each in seam)
-    for path in modules(family):
-        for module, _ in imported(path):
-            assert module.split(".")[0] != other, f"{relative(path)} imports {module}"
+    interface = ("protocol", "promises", "errors", *databases, "v1", *node, "values")
+    allowed = tuple(f"replication.{target}" for target in interface)
+    for path in source_files(family):
+        for module, _ in imports_in(path):
+            assert module.split(".")[0] != other, f"{relative_path(path)} imports {module}"
             if module.split(".")[0] == "replication":
-                assert module.startswith(allowed), f"{relative(path)} imports {module}"
+                assert module.startswith(allowed), f"{relative_path(path)} imports {module}"
 
 
-def test_nobody_needs_himself() -> None:
-    """Neither a module nor a room is imported by what it imports. Raises CycleError if one is."""
+def test_there_are_no_import_cycles() -> None:
+    """Neither between modules nor between packages. A cycle raises CycleError."""
     graph = {
-        module_name(path): {each for each in needed(path) if module_file(each)}
-        for path in modules("replication", "leader", "leaderless")
+        module_name(path): {target for target in dependencies(path) if module_file(target)}
+        for path in source_files("replication", "leader", "leaderless")
     }
     assert graph["replication.runner.execute"], "imports are found"
     list(TopologicalSorter(graph).static_order())
 
-    def room(name: str) -> str:
+    def package(name: str) -> str:
         return ".".join(name.split(".")[:2])
 
-    rooms: dict[str, set[str]] = {}
+    packages: dict[str, set[str]] = {}
     for name, uses in graph.items():
-        rooms.setdefault(room(name), set()).update({room(each) for each in uses} - {room(name)})
-    list(TopologicalSorter(rooms).static_order())
+        packages.setdefault(package(name), set()).update(
+            {package(target) for target in uses} - {package(name)}
+        )
+    list(TopologicalSorter(packages).static_order())
+
+
+def test_protocol_is_in_no_import_cycle_even_through_annotations() -> None:
+    start = "replication.protocol"
+    importers: dict[str, str] = {}  # reachable module -> a module that imports it
+    pending = [start]
+    while pending:
+        importer = pending.pop()
+        path = module_file(importer)
+        assert path is not None
+        for name in dependencies(path, type_checking=True):
+            if name not in importers and module_file(name):
+                importers[name] = importer
+                pending.append(name)
+    assert "replication.backends.models" in importers, "TYPE_CHECKING imports are followed"
+    assert start not in importers, f"{start} depends on {importers[start]}, which imports it"
 
 
 def test_replication_imports_no_family_by_name() -> None:
-    for path in modules("replication"):
-        for module, _ in imported(path):
-            assert module.split(".")[0] not in ("leader", "leaderless", "tests"), relative(path)
-
-
-def test_analysis_and_report_know_no_runner() -> None:
-    for path in modules("replication/analysis", "replication/report", "replication/plan"):
-        for module, _ in imported(path):
-            room = module.split(".")[1:2]
-            assert room not in (["host"], ["runner"], ["cluster"], ["cli"], ["simulation"]), (
-                f"{relative(path)} imports {module}"
+    for path in source_files("replication"):
+        for module, _ in imports_in(path):
+            assert module.split(".")[0] not in ("leader", "leaderless", "tests"), relative_path(
+                path
             )
 
 
-@pytest.mark.parametrize("place", ["analysis", "plan", "report", "exchange"])
+def test_analysis_report_and_plan_do_not_import_the_runtime() -> None:
+    for path in source_files("replication/analysis", "replication/report", "replication/plan"):
+        for module, _ in imports_in(path):
+            package = module.split(".")[1:2]
+            assert package not in (["host"], ["runner"], ["cluster"], ["cli"], ["simulation"]), (
+                f"{relative_path(path)} imports {module}"
+            )
+
+
+@pytest.mark.parametrize("place", ["analysis", "plan", "report", "formats"])
 def test_a_setting_is_never_read_by_its_name(place: str) -> None:
-    """What a cluster gives with its settings is what its backend promises (``Promises``)."""
-    for path in modules(f"replication/{place}"):
+    """A cluster's behaviour is read from its guarantees (``Promises``), never from its settings."""
+    for path in source_files(f"replication/{place}"):
         for node in ast.walk(ast.parse(path.read_text())):
             match node:
                 case ast.Attribute(value=ast.Attribute(attr="settings"), attr=name):
@@ -173,19 +194,19 @@ def test_a_setting_is_never_read_by_its_name(place: str) -> None:
                     read = isinstance(name, ast.Constant)
                 case _:
                     read = False
-            assert not read, f"{relative(path)}:{node.lineno} reads a setting"
+            assert not read, f"{relative_path(path)}:{node.lineno} reads a setting"
 
 
-def test_the_runner_knows_no_cluster_but_what_a_system_is() -> None:
-    for path in modules("replication/runner"):
-        for module, _ in imported(path):
-            room = module.split(".")[1:2]
-            assert room not in (["host"], ["cluster"], ["simulation"], ["api"], ["cli"]), (
-                f"{relative(path)} imports {module}"
+def test_runner_imports_no_concrete_cluster() -> None:
+    for path in source_files("replication/runner"):
+        for module, _ in imports_in(path):
+            package = module.split(".")[1:2]
+            assert package not in (["host"], ["cluster"], ["simulation"], ["api"], ["cli"]), (
+                f"{relative_path(path)} imports {module}"
             )
 
 
-def exists(name: str) -> bool:
+def name_exists(name: str) -> bool:
     """Return whether ``name`` is a module of this repository, or something inside one."""
     place, rest = ROOT, name.split(".")
     while rest and (place / rest[0]).is_dir():
@@ -193,24 +214,26 @@ def exists(name: str) -> bool:
     if not rest:
         return True
     module = place / f"{rest[0]}.py"
-    return module.is_file() and all(each in module.read_text() for each in rest[1:])
+    return module.is_file() and all(part in module.read_text() for part in rest[1:])
 
 
 def test_docstrings_name_modules_that_exist() -> None:
-    """Full names, and the modules that a package tells its readers to begin with."""
+    """Covers dotted names, and the modules in a package's "Begin with" paragraph."""
     entry_points = (ROOT / "pyproject.toml").read_text()
-    for path in modules("leader", "leaderless", "replication"):
+    for path in source_files("leader", "leaderless", "replication"):
         text = path.read_text()
         names = re.findall(r"``(replication(?:\.\w+)+)``", text)
         if path.name == "__init__.py":
-            package = relative(path.parent).replace("/", ".")
+            package = relative_path(path.parent).replace("/", ".")
             for paragraph in re.findall(r"^Begin with .*?\n\n", text, re.DOTALL | re.MULTILINE):
                 names += [f"{package}.{name}" for name in re.findall(r"``(\w+)``", paragraph)]
         for name in names:
-            assert exists(name) or f'"{name}"' in entry_points, f"{relative(path)} names {name}"
+            assert name_exists(name) or f'"{name}"' in entry_points, (
+                f"{relative_path(path)} names {name}"
+            )
 
 
-def test_nothing_but_the_layout_lies_at_the_top() -> None:
+def test_top_level_has_only_the_known_folders() -> None:
     known = {"protos", "replication", "leader", "leaderless", "tests", "scenarios", "docs"}
     folders = {
         path.name
@@ -221,7 +244,7 @@ def test_nothing_but_the_layout_lies_at_the_top() -> None:
     assert known <= folders
 
 
-def test_what_can_be_simulated_can_run_in_a_browser() -> None:
+def test_simulation_imports_nothing_that_a_browser_lacks() -> None:
     """Simulating a core loads protobuf and the standard library, and works without sockets."""
     code = """
 import sys

@@ -1,4 +1,4 @@
-"""The committed modules are what the .proto files say."""
+"""The committed protobuf modules match the .proto files."""
 
 from pathlib import Path
 
@@ -15,7 +15,7 @@ def generated(base: Path) -> dict[str, str]:
     }
 
 
-def test_committed_modules_are_what_the_proto_files_say(tmp_path: Path) -> None:
+def test_committed_modules_match_the_proto_files(tmp_path: Path) -> None:
     generate(tmp_path)
     fresh, committed = generated(tmp_path), generated(ROOT)
     assert sorted(fresh) == sorted(committed)

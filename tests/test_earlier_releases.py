@@ -1,4 +1,4 @@
-"""What people wrote and stored with earlier releases still works: samples are in ``earlier/``.
+"""Backward compatibility with the files of earlier releases; samples are in ``earlier/``.
 
 Each folder is named after the commit that its files were written for, or by.
 """
@@ -30,13 +30,13 @@ from tests.support.harness.dynamo_cluster import SECOND, Cluster, compare_and_se
 EARLIER = Path(__file__).with_name("earlier")
 FIRST = EARLIER / "4dae28d"
 CARTS = {"4dae28d": "apples\npears\n"}  # ``kv put`` of later releases reads first
-HAND_INS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
+SUBMISSIONS = EARLIER / "9aa0de6/labs"  # full marks in that release, named LAB-STUDENT
 RELEASES = sorted(EARLIER.iterdir())
 
 
-def command(*words: str | Path) -> str:
-    """Return what a command prints; it has to succeed."""
-    result = CliRunner().invoke(main, [str(each) for each in words])
+def run_command(*arguments: str | Path) -> str:
+    """Run a command, assert that it succeeds, and return its output."""
+    result = CliRunner().invoke(main, [str(argument) for argument in arguments])
     assert result.exit_code == 0, result.output
     return result.stdout
 
@@ -46,15 +46,17 @@ def release(request: pytest.FixtureRequest) -> Path:
     return Path(request.param)
 
 
-def test_a_stored_run_is_judged_again(release: Path, tmp_path: Path) -> None:
+def test_stored_run_can_be_analysed_again(release: Path, tmp_path: Path) -> None:
     run = copytree(release / "run", tmp_path / "run")
     before = read_findings(run)
     again = api.analyse(run)
     for found in (before, again):
         assert found.title == "Small"
         assert found.question == "Does a run of an earlier release still open?"
-        assert [each.words for each in found.expectations] == ["durability is valid"] * 2
-        assert {name: each.verdict for name, each in found.sides.items()} == {
+        assert [expectation.words for expectation in found.expectations] == [
+            "durability is valid"
+        ] * 2
+        assert {name: side.verdict for name, side in found.sides.items()} == {
             "leader": "valid",
             "leaderless": "valid",
         }
@@ -62,33 +64,35 @@ def test_a_stored_run_is_judged_again(release: Path, tmp_path: Path) -> None:
 
 @pytest.mark.processes
 @pytest.mark.parametrize("backend", ["raft", "dynamo"])
-def test_a_cluster_finds_its_data(release: Path, tmp_path: Path, backend: str) -> None:
-    """With the nodes and settings that it had, which nobody has to remember."""
+def test_cluster_recovers_the_data_of_an_earlier_release(
+    release: Path, tmp_path: Path, backend: str
+) -> None:
+    """The nodes and settings are restored too, without being specified again."""
     copytree(release / "up" / backend, tmp_path / "up" / backend)
     out = ("--out", tmp_path)
-    assert f"{backend} is up: 1 nodes." in command("up", backend, *out)
+    assert f"{backend} is up: 1 nodes." in run_command("up", backend, *out)
     try:
-        assert command("kv", "get", "color", *out) == "blue\n"
+        assert run_command("kv", "get", "color", *out) == "blue\n"
         if backend == "dynamo":
-            assert command("kv", "get", "cart", *out) == CARTS.get(release.name, "pears\n")
+            assert run_command("kv", "get", "cart", *out) == CARTS.get(release.name, "pears\n")
     finally:
-        command("down", *out)
+        run_command("down", *out)
 
 
-def test_dynamo_finds_every_kind_of_value() -> None:
-    """On three disks; daea6dd left the same bytes on them."""
+def test_dynamo_reads_every_kind_of_stored_value() -> None:
+    """The sample has three disks; daea6dd wrote the same bytes."""
     stored = json.loads((FIRST / "disks.json").read_text(encoding="utf-8"))
     cluster = Cluster(DynamoSettings(anti_entropy_ns=0), members=tuple(stored))
     for node, spaces in stored.items():
         cluster.stop(node)
         cluster.disks[node].spaces = {
-            space: {name.encode(): bytes.fromhex(value) for name, value in held.items()}
-            for space, held in spaces.items()
+            space: {name.encode(): bytes.fromhex(value) for name, value in pairs.items()}
+            for space, pairs in spaces.items()
         }
         cluster.start(node)
     cluster.run(SECOND)
     found = {key: cluster.read("n2", key, r=3).versions for key in stored["n1"]["kv"]}
-    assert {key: [each.value for each in versions] for key, versions in found.items()} == {
+    assert {key: [version.value for version in versions] for key, versions in found.items()} == {
         "siblings": [b"a1", b"b1"],
         "deleted": [b""],
         "counter": [b"24"],
@@ -97,8 +101,8 @@ def test_dynamo_finds_every_kind_of_value() -> None:
         "hinted": [b"a99"],
     }
     assert found["deleted"][0].tombstone
-    assert cluster.held("n3", "hinted") == ["a99"], "a hint of that time was delivered"
-    for key in ("swapped", "proposed"):  # the second was accepted, and nobody had heard of it
+    assert cluster.held("n3", "hinted") == ["a99"], "the stored hint was delivered"
+    for key in ("swapped", "proposed"):  # the second was accepted but never committed
         body = compare_and_set("b", 1, "one", "two")
         body.key = key
         assert isinstance(cluster.result("n3", body), storage_pb2.CompareAndSetResponse)
@@ -127,7 +131,7 @@ def test_the_views_of_a_database_keep_its_runs(release: Path, results: Path) -> 
     assert old == now, "it is the same run"
 
 
-def test_a_database_tells_the_metric_definitions_of_old_and_new_runs_apart(
+def test_database_distinguishes_old_and_new_metric_definitions(
     release: Path, results: Path, tmp_path: Path
 ) -> None:
     import_run(results, "new", api.analyse(copytree(release / "run", tmp_path / "runs/run")))
@@ -137,7 +141,7 @@ def test_a_database_tells_the_metric_definitions_of_old_and_new_runs_apart(
             assert set(rows) == {(False, 1), (True, 2)}, table
 
 
-def test_a_backend_and_measures_of_the_first_release_are_known(
+def test_backend_and_metrics_of_the_first_release_still_work(
     monkeypatch: pytest.MonkeyPatch, tmp_path: Path
 ) -> None:
     monkeypatch.syspath_prepend(str(FIRST))
@@ -145,28 +149,28 @@ def test_a_backend_and_measures_of_the_first_release_are_known(
     found = api.simulate(api.load_scenario(FIRST / "scenario.toml", echo), runs=tmp_path)
     assert found.sides["leaderless"].promise == "Nothing."
     assert found.sides["leaderless"].operations["ok"] > 0
-    assert [each.verdict for each in found.expectations] == ["valid"] * 4
+    assert [expectation.verdict for expectation in found.expectations] == ["valid"] * 4
 
 
-def test_options_of_the_first_release_are_taken(tmp_path: Path) -> None:
+def test_options_of_the_first_release_are_accepted(tmp_path: Path) -> None:
     history = tmp_path / "history.jsonl"
     history.write_bytes((FIRST / "run" / "leader" / "history.jsonl").read_bytes())
-    assert "PASS" in command("check", history, "--timeout", "5", "--all")
+    assert "PASS" in run_command("check", history, "--timeout", "5", "--all")
     assert api.check(history, timeout_s=5.0, all_objects=True).verdict == "valid"
     scenario = (FIRST / "scenario.toml", "--side", "leader", "--out", tmp_path)
-    assert "As expected" in command("simulate", *scenario, "--jobs", "1")
-    drawn = command("simulate", *scenario, "--seeds", "1-2", "--keep-going", "--workers", "1")
+    assert "As expected" in run_command("simulate", *scenario, "--jobs", "1")
+    drawn = run_command("simulate", *scenario, "--seeds", "1-2", "--keep-going", "--workers", "1")
     assert drawn.startswith("No seed of 2 failed.")
 
 
 @pytest.mark.long
-def test_a_lab_that_was_begun_is_judged_as_then(tmp_path: Path) -> None:
+def test_lab_started_with_an_earlier_release_gets_the_same_points(tmp_path: Path) -> None:
     copytree(EARLIER / "daea6dd/lab", tmp_path / "lab")
-    assert command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
+    assert run_command("lab", "check", tmp_path / "lab").startswith("5 of 5 points")
 
 
-def graded(folder: Path) -> list[str]:
-    """Return the problems with the answers of a hand-in."""
+def answer_problems(folder: Path) -> list[str]:
+    """Return the problems with the answers of a submission."""
     task = read_task(folder)
     lab = find_lab(task.lab)
     answers = tomllib.loads((folder / "answers.toml").read_text(encoding="utf-8"))
@@ -180,14 +184,14 @@ def graded(folder: Path) -> list[str]:
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("folder", sorted(HAND_INS.iterdir()), ids=lambda folder: folder.name)
+@pytest.mark.parametrize("folder", sorted(SUBMISSIONS.iterdir()), ids=lambda folder: folder.name)
 def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> None:
-    assert graded(folder) == []
+    assert answer_problems(folder) == []
 
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("hand_in", "lock_format", "name", "answer", "accepted"),
+    ("submission", "lock_format", "name", "answer", "accepted"),
     [
         ("01-one-crash-bob", 1, "dynamo-outage", {"above": "5ms", "below": "15ms"}, True),
         ("01-one-crash-bob", 1, "dynamo-outage", {"above": "300ms", "below": "600ms"}, False),
@@ -207,16 +211,16 @@ def test_numbers_copied_from_an_earlier_run_keep_their_points(folder: Path) -> N
     ],
 )
 def test_the_tolerance_for_earlier_runs_accepts_only_plausible_answers(
-    hand_in: str, lock_format: int, name: str, answer: object, accepted: bool
+    submission: str, lock_format: int, name: str, answer: object, accepted: bool
 ) -> None:
-    task = read_task(HAND_INS / hand_in)
+    task = read_task(SUBMISSIONS / submission)
     lab = find_lab(task.lab)
     [question] = [asked for part in lab.part for asked in part.question if asked.name == name]
     problem = wrong(question, {name: answer}, lab.folder, task.own_seed, lock_format)
     assert (problem is None) is accepted, problem
 
 
-def test_files_of_a_later_release_are_refused_as_such(tmp_path: Path) -> None:
+def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path) -> None:
     run = copytree(FIRST / "run", tmp_path / "run")
     for name, form in (("findings.json", 1), ("leader/history.jsonl", 1)):
         text = (run / name).read_text(encoding="utf-8")

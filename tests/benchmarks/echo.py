@@ -1,4 +1,4 @@
-"""The reference: a bare gRPC server that answers storage requests and does nothing else.
+"""The baseline: a bare gRPC server that answers storage requests and does nothing else.
 
 Run as ``python tests/benchmarks/echo.py`` it serves on a free loopback port, prints the port, and
 ends when its standard input closes. ``tests/benchmarks/throughput.py`` measures every embedded

@@ -1,4 +1,4 @@
-"""What a unary call costs with each release of grpcio: the reason for the pin in pyproject.toml.
+"""The cost of a unary call with each release of grpcio: the reason for the pin in pyproject.toml.
 
     uv run python tests/benchmarks/grpcio_versions.py 1.76.0 1.78.2 1.80.1 1.85.1
 
@@ -98,10 +98,10 @@ def main() -> None:
         print(json.dumps(uvloop.run(measure(options.seconds))))
         return
     if not options.versions:
-        parser.error("name at least one release")
+        parser.error("specify at least one grpcio version")
     results: dict[str, list[dict[str, float]]] = {version: [] for version in options.versions}
     with tempfile.TemporaryDirectory() as folder:
-        pythons = {each: make_environment(Path(folder), each) for each in options.versions}
+        pythons = {version: make_environment(Path(folder), version) for version in options.versions}
         for _ in range(options.rounds):
             for version, python in pythons.items():
                 command = [str(python), __file__, "--one", "--seconds", str(options.seconds)]
@@ -110,7 +110,7 @@ def main() -> None:
                 results[version].append(json.loads(printed.stdout))
 
     def median(version: str, name: str) -> float:
-        return statistics.median(each[name] for each in results[version])
+        return statistics.median(result[name] for result in results[version])
 
     first = options.versions[0]
     print("  grpcio  calls/s  client us  server us rate ratio CPU ratio")

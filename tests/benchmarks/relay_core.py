@@ -1,10 +1,9 @@
-"""The emptiest core that replicates: what a put costs when there is no protocol at all.
+"""The minimal replicating core: measures the cost of a put without any protocol.
 
-A put is persisted by the node that takes it and by its peers, and answered when it is durable here
-and at one of them. A get is answered from memory. No log, no terms, no versions, no reads that
-anybody could rely on. The process around it, its links, its disk and its services are those of
-every node, so that what is between this and the bare gRPC echo is the host's, and the rest of a put
-is its protocol's.
+A put is persisted by the node that receives it and by its peers, and acknowledged when it is
+durable locally and on one peer. A get is served from memory. There is no log, term, version or read
+guarantee. The process, links, disk and services are those of every node, so the difference from the
+bare gRPC echo is the host's overhead, and the remaining cost of a put is the protocol's.
 """
 
 from collections.abc import Iterable
@@ -37,15 +36,15 @@ _Response: TypeAlias = storage_pb2.PutResponse | storage_pb2.DeleteResponse
 
 @dataclass(frozen=True, slots=True)
 class RelaySettings:
-    """There are none."""
+    """The relay has no settings."""
 
     def problems(self, members: int) -> Iterable[str]:
-        """Yield nothing: everything goes."""
+        """Yield nothing: there are no settings to validate."""
         return ()
 
 
 class RelayCore:
-    """See the module."""
+    """Copies each write to all peers and acknowledges it after the first peer does."""
 
     def __init__(self, membership: Membership, settings: RelaySettings, rng: Random) -> None:
         self._node = membership.node
@@ -68,23 +67,25 @@ class RelayCore:
             copy.delete.CopyFrom(body)
             self._waiting[request_id] = storage_pb2.DeleteResponse
         else:
-            assert isinstance(body, storage_pb2.PutRequest), "it knows nothing else"
+            assert isinstance(body, storage_pb2.PutRequest), (
+                "only gets, puts and deletes are supported"
+            )
             copy.put.CopyFrom(body)
             self._waiting[request_id] = storage_pb2.PutResponse
-        # The peers have it while this node's own copy is on its way to the disk.
-        return [*(Send(peer, copy) for peer in self._peers), self._keep(copy)]
+        # Send first, so that the peers' writes overlap with the local one.
+        return [*(Send(peer, copy) for peer in self._peers), self._persist(copy)]
 
     def receive(self, now: Instant, sender: str, message: Message) -> list[Effect]:
         assert isinstance(message, storage_pb2.PipelineOperation)
         if message.WhichOneof("request") is not None:
             done = storage_pb2.PipelineOperation(number=message.number)
-            return [self._keep(message), Send(sender, done)]
+            return [self._persist(message), Send(sender, done)]
         response = self._waiting.pop(message.number, None)
         if response is None:
             return []  # there are two copies already
         return [Reply(message.number, response(served=storage_pb2.Served(node=self._node)))]
 
-    def _keep(self, copy: storage_pb2.PipelineOperation) -> Persist:
+    def _persist(self, copy: storage_pb2.PipelineOperation) -> Persist:
         if copy.HasField("delete"):
             self._values.pop(copy.delete.key, None)
             return Persist([Put("kv", copy.delete.key.encode(), b"")])

@@ -1,4 +1,4 @@
-"""Both embedded clusters beside a bare gRPC server on the same machine, in the same run.
+"""Throughput of the embedded clusters, compared with a bare gRPC server in the same run.
 
     uv run python tests/benchmarks/throughput.py                 # the whole table, about 10 minutes
     uv run python tests/benchmarks/throughput.py --only "raft, durable" --against ../before
@@ -8,12 +8,11 @@ With ``--against`` the clusters of another checkout, in its own environment, are
 Three nodes, one client process, 100-byte values, all on this machine. Every round measures every
 row once, in turn, so that a noisy minute hits all of them; the table shows medians. Unary rows
 keep 1, 16 or 64 calls in flight, pipeline rows 256 operations on the ``Pipeline`` streams. The
-reference is a server of grpc.aio as it comes, which parses the same messages and answers at once
+reference is a stock grpc.aio server, which parses the same messages and answers at once
 (``echo.py``), and the disk's own fdatasync of 200 bytes. Ratios are to the reference of the same
-round. A node takes calls together that the bare server takes one by one, so its gets can beat it.
-In between is the emptiest core that replicates to 2 of 3 (``relay_core.py``), with one node that
-takes all puts, as Raft's leader does, or all three: what it lacks to the reference is not the
-protocols'.
+round. A node batches calls that the bare server handles one by one, so its gets can beat it.
+In between is the minimal core that replicates to 2 of 3 (``relay_core.py``), with one node that
+takes all puts, as Raft's leader does, or all three: its gap to the reference is host overhead.
 """
 
 import argparse
@@ -63,12 +62,12 @@ class Sample:
     p99_ms: float
 
 
-Row = tuple[str, str, str]  # who ("raft, durable"), what ("put"), how ("unary 64")
+Row = tuple[str, str, str]  # system ("raft, durable"), operation ("put"), mode ("unary 64")
 Operation = Callable[[grpc.aio.Channel, int], Awaitable[object]]
 
 
 def sample(latencies_s: list[float], elapsed_s: float) -> Sample:
-    """Return the rate and the percentiles of what completed."""
+    """Return the throughput and latency percentiles of the completed operations."""
     ordered = sorted(latencies_s)
     assert ordered, "nothing completed"
     p50, p99 = (ordered[int(len(ordered) * share)] * 1e3 for share in (0.5, 0.99))
@@ -107,18 +106,18 @@ class Caller:
 
 @dataclass
 class Target:
-    """Where requests go: one address per caller in turn (a leader has one, replicas have three)."""
+    """The addresses that callers use round-robin: the leader, or all three replicas."""
 
     name: str
     addresses: list[str]
     callers: dict[str, Caller] = field(default_factory=dict)
 
     def caller(self, name: str) -> Caller:
-        """Return the caller of this name, with the contexts that it holds already."""
+        """Return the caller with this name, keeping its causal contexts."""
         return self.callers.setdefault(name, Caller(name, Random(name)))
 
 
-async def unary(target: Target, what: str, in_flight: int, seconds: float) -> Sample:
+async def unary(target: Target, kind: str, in_flight: int, seconds: float) -> Sample:
     """Keep ``in_flight`` unary calls outstanding for ``seconds``."""
     latencies: list[float] = []
     async with contextlib.AsyncExitStack() as stack:
@@ -137,7 +136,7 @@ async def unary(target: Target, what: str, in_flight: int, seconds: float) -> Sa
             stub = stubs[number % len(stubs)]
             caller = target.caller(f"unary-{number}")
             while (begun := time.perf_counter()) < end:
-                if what == "put":
+                if kind == "put":
                     request = caller.put()
                     response = await stub.Put(request)
                     caller.contexts[request.key] = response.context
@@ -151,18 +150,18 @@ async def unary(target: Target, what: str, in_flight: int, seconds: float) -> Sa
         return sample(latencies, time.perf_counter() - start)
 
 
-async def pipeline(target: Target, what: str, in_flight: int, seconds: float) -> Sample:
+async def pipeline(target: Target, kind: str, in_flight: int, seconds: float) -> Sample:
     """Keep ``in_flight`` operations outstanding, split over one stream per address."""
     start = time.perf_counter()
     share = in_flight // len(target.addresses)
     parts = await asyncio.gather(
-        *(one_stream(target, address, what, share, start + seconds) for address in target.addresses)
+        *(one_stream(target, address, kind, share, start + seconds) for address in target.addresses)
     )
-    return sample([each for part in parts for each in part], time.perf_counter() - start)
+    return sample([latency for part in parts for latency in part], time.perf_counter() - start)
 
 
 async def one_stream(
-    target: Target, address: str, what: str, in_flight: int, end: float
+    target: Target, address: str, kind: str, in_flight: int, end: float
 ) -> list[float]:
     """Refill the stream with as many operations as each response has answered."""
     latencies: list[float] = []
@@ -177,7 +176,7 @@ async def one_stream(
         for caller in ready:
             number += 1
             operation = request.operations.add(number=number)
-            if what == "put":
+            if kind == "put":
                 operation.put.CopyFrom(caller.put())
                 begun[number] = (now, caller, operation.put.key)
             else:
@@ -239,7 +238,7 @@ async def echo() -> AsyncIterator[Target]:
 
 @contextlib.asynccontextmanager
 async def cluster(name: str, sync: str, folder: Path) -> AsyncIterator[Target]:
-    """Three nodes; the target is the leader, or all three when nobody leads."""
+    """Run three nodes; the target is the leader, or all three if there is none."""
     path = CLUSTERS[name]
     backend = load_backend(path)
     choice = BackendChoice(name, path, backend.settings_type())
@@ -255,7 +254,7 @@ async def cluster(name: str, sync: str, folder: Path) -> AsyncIterator[Target]:
 
 @contextlib.asynccontextmanager
 async def cluster_of(checkout: Path, name: str, sync: str, folder: Path) -> AsyncIterator[Target]:
-    """The same of another checkout, held by a process of its own."""
+    """Like ``cluster``, but run from another checkout in a subprocess."""
     process = await asyncio.create_subprocess_exec(
         *(checkout / ".venv/bin/python", __file__, "--hold", name, sync, folder),
         cwd=checkout,
@@ -270,22 +269,22 @@ async def cluster_of(checkout: Path, name: str, sync: str, folder: Path) -> Asyn
 
 
 async def hold(name: str, sync: str, folder: Path) -> None:
-    """Hold a cluster for ``cluster_of``, until standard input closes."""
+    """Run a cluster for ``cluster_of`` until standard input closes."""
     async with cluster(name, sync, folder) as target:
         print(*target.addresses, flush=True)
         await asyncio.get_running_loop().run_in_executor(None, sys.stdin.read)
 
 
 async def measure(
-    target: Target, who: str, seconds: float, results: dict[Row, list[Sample]]
+    target: Target, system: str, seconds: float, results: dict[Row, list[Sample]]
 ) -> None:
     """Fill in all rows of one target for one round."""
-    for what in ("put", "get") if target.name != "echo" else ("put",):
+    for kind in ("put", "get") if target.name != "echo" else ("put",):
         for in_flight in UNARY_IN_FLIGHT:
-            row = (who, what, f"unary {in_flight}")
-            results[row].append(await unary(target, what, in_flight, seconds))
-        row = (who, what, f"pipeline {PIPELINE_IN_FLIGHT}")
-        results[row].append(await pipeline(target, what, PIPELINE_IN_FLIGHT, seconds))
+            row = (system, kind, f"unary {in_flight}")
+            results[row].append(await unary(target, kind, in_flight, seconds))
+        row = (system, kind, f"pipeline {PIPELINE_IN_FLIGHT}")
+        results[row].append(await pipeline(target, kind, PIPELINE_IN_FLIGHT, seconds))
 
 
 async def run(
@@ -301,13 +300,13 @@ async def run(
                 await measure(target, "echo", seconds, results)
             for label, sync in settings:
                 for backend in CLUSTERS:
-                    who = f"{backend}, {label}"
-                    if only and who not in only:
+                    system = f"{backend}, {label}"
+                    if only and system not in only:
                         continue
-                    async with cluster(backend, sync, folder / who) as target:
-                        await measure(target, who, seconds, results)
+                    async with cluster(backend, sync, folder / system) as target:
+                        await measure(target, system, seconds, results)
                     if against is not None:
-                        other = f"{who}, {against.name}"
+                        other = f"{system}, {against.name}"
                         async with cluster_of(against, backend, sync, folder / other) as target:
                             await measure(target, other, seconds, results)
         print(f"round {number + 1} of {rounds} done", file=sys.stderr, flush=True)
@@ -319,19 +318,19 @@ def print_table(results: dict[Row, list[Sample]]) -> None:
     print(
         f"{'':34}{'':6}{'':14}{'op/s':>9}{'p50 ms':>9}{'p99 ms':>9}{'/ echo':>8}{'p50 ratio':>11}"
     )
-    for (who, what, how), samples in results.items():
+    for (system, kind, mode), samples in results.items():
         rate, p50, p99 = (
-            statistics.median(getattr(each, name) for each in samples)
+            statistics.median(getattr(measured, name) for measured in samples)
             for name in ("rate", "p50_ms", "p99_ms")
         )
-        line = f"{who:34}{what:6}{how:14}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
-        reference = results.get(("echo", "put", how))
-        if reference and who != "echo":
+        line = f"{system:34}{kind:6}{mode:14}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
+        reference = results.get(("echo", "put", mode))
+        if reference and system != "echo":
             ratio = statistics.median(
                 a.rate / b.rate for a, b in zip(samples, reference, strict=True)
             )
             line += f"{ratio:8.2f}"
-        if how == "unary 1" and "durable" in who and what == "put":
+        if mode == "unary 1" and "durable" in system and kind == "put":
             disk = results["disk", "fdatasync", "1"]
             cost = statistics.median(
                 a.p50_ms / (b.p50_ms + 2 * c.p50_ms)
@@ -346,8 +345,8 @@ def print_table(results: dict[Row, list[Sample]]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1.5, help="of each row in each round")
-    parser.add_argument("--only", nargs="*", help='clusters, as "raft, durable"')
+    parser.add_argument("--seconds", type=float, default=1.5, help="duration of each row per round")
+    parser.add_argument("--only", nargs="*", help='clusters to measure, such as "raft, durable"')
     parser.add_argument("--against", type=lambda path: Path(path).resolve(), metavar="CHECKOUT")
     parser.add_argument("--hold", nargs=3, help=argparse.SUPPRESS)
     options = parser.parse_args()

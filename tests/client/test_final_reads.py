@@ -1,4 +1,4 @@
-"""Reading back: readers share the keys, and only what nobody answered is asked again."""
+"""Final reads: readers share the keys, and only unanswered keys are retried."""
 
 import pytest
 
@@ -30,12 +30,12 @@ def test_readers_share_all_keys_and_begin_at_different_nodes() -> None:
     plan = make_plan(keys=20)
     work = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, plan.keys(), 0)
     assert [session.client.home for session, _ in work[:4]] == ["n1", "n2", "n3", "n1"]
-    asked = [each.key for _, reads in work for each in reads]
+    asked = [planned.key for _, reads in work for planned in reads]
     assert sorted(asked) == sorted(plan.keys())
-    assert {each.consistency for _, reads in work for each in reads} == {"all"}
+    assert {planned.consistency for _, reads in work for planned in reads} == {"all"}
 
 
-def test_what_was_refused_is_asked_again_under_another_number() -> None:
+def test_failed_read_is_retried_with_a_new_sequence_number() -> None:
     plan = make_plan(keys=20)
     keys = plan.keys()
     answered = [read(key, Outcome.OK) for key in keys[2:]]
@@ -44,10 +44,10 @@ def test_what_was_refused_is_asked_again_under_another_number() -> None:
     assert left == list(keys[:2]), "a read of the load says nothing of the end"
     first = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, keys, 0)
     again = final_reads.readers(plan, Family.LEADERLESS, NODES, OFFERED, left, 1)
-    assert [each.key for _, reads in again for each in reads] == left
+    assert [planned.key for _, reads in again for planned in reads] == left
 
     def ids(work: final_reads.Work) -> set[tuple[str, int]]:
-        return {(each.client, each.sequence) for _, reads in work for each in reads}
+        return {(planned.client, planned.sequence) for _, reads in work for planned in reads}
 
     assert not ids(first) & ids(again)
 
@@ -66,5 +66,5 @@ def test_every_key_is_read_at_the_strictest_level(
 ) -> None:
     levels = {storage_pb2.Consistency.Value(f"CONSISTENCY_{name}") for name in offered}
     reads = final_reads.reads("final", ["a", "b"], levels)
-    assert [each.key for each in reads] == ["a", "b"]
-    assert {each.consistency for each in reads} == {strictest}
+    assert [planned.key for planned in reads] == ["a", "b"]
+    assert {planned.consistency for planned in reads} == {strictest}

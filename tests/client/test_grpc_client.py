@@ -32,7 +32,7 @@ from replication.plan.model import PlannedClient, PlannedOperation, Route
 from replication.protocol import Family, StorageRequest, StorageResponse
 from replication.v1 import storage_pb2, storage_pb2_grpc
 
-Answer = StorageResponse | OperationError | None  # None: silence
+Answer = StorageResponse | OperationError | None  # None: no response
 Context = grpc.aio.ServicerContext[Any, Any]
 
 ERRORS = [
@@ -46,12 +46,12 @@ ERRORS = [
 ]
 
 
-class Scripted(storage_pb2_grpc.StorageServiceServicer):
-    """Answers every operation with what ``answer`` says."""
+class FakeStorageService(storage_pb2_grpc.StorageServiceServicer):
+    """A fake server that responds to every operation with the result of ``answer``."""
 
     def __init__(self, answer: Callable[[StorageRequest], Answer]) -> None:
         self.answer = answer
-        self.messages: list[int] = []  # operations in each
+        self.messages: list[int] = []  # number of operations in each message
 
     async def Put(self, request: storage_pb2.PutRequest, _context: Context) -> Any:
         answer = self.answer(request)
@@ -74,8 +74,8 @@ class Scripted(storage_pb2_grpc.StorageServiceServicer):
             await context.write(response)
 
 
-class Collected:
-    """A sink that keeps what it is given."""
+class CollectingSink:
+    """A sink that collects its results."""
 
     def __init__(self, expected: int) -> None:
         self.results: list[tuple[Attempt, StorageResponse | OperationError]] = []
@@ -100,8 +100,10 @@ def attempt(sequence: int = 1, value: bytes = b"v") -> Attempt:
 
 
 @asynccontextmanager
-async def serving(answer: Callable[[StorageRequest], Answer], port: int) -> AsyncIterator[Scripted]:
-    servicer = Scripted(answer)
+async def serving(
+    answer: Callable[[StorageRequest], Answer], port: int
+) -> AsyncIterator[FakeStorageService]:
+    servicer = FakeStorageService(answer)
     server = grpc.aio.server(interceptors=[Edge("secret")])
     storage_pb2_grpc.add_StorageServiceServicer_to_server(servicer, server)
     server.add_insecure_port(f"{LOOPBACK}:{port}")
@@ -112,7 +114,7 @@ async def serving(answer: Callable[[StorageRequest], Answer], port: int) -> Asyn
         await server.stop(None)
 
 
-def stored(_: StorageRequest) -> Answer:
+def put_response(_: StorageRequest) -> Answer:
     return storage_pb2.PutResponse(served=storage_pb2.Served(node="n1"))
 
 
@@ -126,66 +128,66 @@ async def pipelines(port: int) -> AsyncIterator[Pipelines]:
         await client.close()
 
 
-def with_port(work: Callable[[int], Any]) -> Any:
+def with_port(scenario: Callable[[int], Any]) -> Any:
     ports = Ports(1)
     try:
-        return asyncio.run(work(ports.numbers[0]))
+        return asyncio.run(scenario(ports.numbers[0]))
     finally:
         ports.release()
 
 
 def test_operations_of_one_turn_share_a_message() -> None:
-    async def work(port: int) -> list[int]:
-        async with serving(stored, port) as server, pipelines(port) as client:
-            sink = Collected(50)
+    async def scenario(port: int) -> list[int]:
+        async with serving(put_response, port) as server, pipelines(port) as client:
+            sink = CollectingSink(50)
             for sequence in range(1, 51):
                 assert client.submit(attempt(sequence), sink)
             await sink.all()
             return server.messages
 
-    assert with_port(work) == [50]
+    assert with_port(scenario) == [50]
 
 
 def test_large_values_are_spread_over_messages() -> None:
-    async def work(port: int) -> list[int]:
-        async with serving(stored, port) as server, pipelines(port) as client:
-            sink = Collected(5)
+    async def scenario(port: int) -> list[int]:
+        async with serving(put_response, port) as server, pipelines(port) as client:
+            sink = CollectingSink(5)
             for sequence in range(1, 6):
                 client.submit(attempt(sequence, bytes(BATCH_BYTES_MAX // 2)), sink)
             await sink.all()
             return server.messages
 
-    assert with_port(work) == [2, 2, 1]
+    assert with_port(scenario) == [2, 2, 1]
 
 
-def test_every_error_class_survives_both_ways_of_calling() -> None:
-    async def work(port: int) -> tuple[list[Any], list[Any]]:
+def test_every_error_class_survives_unary_and_streamed_calls() -> None:
+    async def scenario(port: int) -> tuple[list[Any], list[Any]]:
         def answer(request: StorageRequest) -> Answer:
             assert isinstance(request, storage_pb2.PutRequest)
             return ERRORS[request.write_id.sequence - 1]
 
         unary = UnaryClient({"n1": f"{LOOPBACK}:{port}"})
         async with serving(answer, port), pipelines(port) as client:
-            sink = Collected(len(ERRORS))
+            sink = CollectingSink(len(ERRORS))
             for sequence in range(1, len(ERRORS) + 1):
                 client.submit(attempt(sequence), sink)
             streamed = await sink.all()
-            called = [await unary.perform(attempt(each + 1)) for each in range(len(ERRORS))]
+            called = [await unary.perform(attempt(number + 1)) for number in range(len(ERRORS))]
             await unary.close()
         return streamed, called
 
-    streamed, called = with_port(work)
+    streamed, called = with_port(scenario)
     assert streamed == ERRORS
     assert called == ERRORS
 
 
-def test_what_was_sent_on_a_broken_stream_may_have_happened() -> None:
-    async def work(port: int) -> list[Any]:
+def test_operation_sent_on_a_broken_stream_is_indefinite() -> None:
+    async def scenario(port: int) -> list[Any]:
         received = asyncio.Event()
         silent = serving(lambda _: received.set(), port)
         await silent.__aenter__()
         async with pipelines(port) as client:
-            sink = Collected(1)
+            sink = CollectingSink(1)
             client.submit(attempt(), sink)
             await received.wait()
             await silent.__aexit__(None, None, None)
@@ -193,13 +195,13 @@ def test_what_was_sent_on_a_broken_stream_may_have_happened() -> None:
             assert not client.submit(attempt(2), sink), "there is no connection any more"
             return results
 
-    (result,) = with_port(work)
+    (result,) = with_port(scenario)
     assert isinstance(result, Indefinite)
     assert not result.definite
 
 
 class StuckCall:
-    """A stream whose first message is never taken off our hands, until it breaks."""
+    """A stream whose first write blocks until the stream breaks."""
 
     def __init__(self) -> None:
         self.taken = asyncio.Event()
@@ -218,42 +220,42 @@ class StuckCall:
         return True
 
 
-def test_what_was_never_handed_to_grpc_was_not_sent() -> None:
-    async def work(port: int) -> list[Any]:
+def test_operation_still_queued_when_the_stream_breaks_fails_definitely() -> None:
+    async def scenario(port: int) -> list[Any]:
         link = Pipeline("n1", f"{LOOPBACK}:{port}")
         call = StuckCall()
-        serving_it = asyncio.create_task(link._serve(call))  # type: ignore[arg-type]
+        stream_task = asyncio.create_task(link._serve(call))  # type: ignore[arg-type]
         await link.opened()
-        sink = Collected(2)
+        sink = CollectingSink(2)
         assert link.submit(attempt(1), sink)
         await call.taken.wait()
         assert link.submit(attempt(2), sink)
         call.broken.set()
-        await serving_it
+        await stream_task
         await link.close()
         return await sink.all()
 
-    assert with_port(work) == [Indefinite("UNAVAILABLE"), Unreachable("n1")]
+    assert with_port(scenario) == [Indefinite("UNAVAILABLE"), Unreachable("n1")]
 
 
-def test_what_nobody_waits_for_any_more_is_not_sent() -> None:
-    async def work(port: int) -> tuple[list[Any], list[int]]:
-        async with serving(stored, port) as server, pipelines(port) as client:
-            sink = Collected(2)
+def test_expired_operation_is_not_sent() -> None:
+    async def scenario(port: int) -> tuple[list[Any], list[int]]:
+        async with serving(put_response, port) as server, pipelines(port) as client:
+            sink = CollectingSink(2)
             late = attempt(1)
             late.node_timeout_ns = 0
             client.submit(late, sink)
             client.submit(attempt(2), sink)
             return await sink.all(), server.messages
 
-    (unsent, answer), messages = with_port(work)
+    (unsent, answer), messages = with_port(scenario)
     assert unsent == Unreachable("n1")
     assert isinstance(answer, storage_pb2.PutResponse)
     assert messages == [1]
 
 
-def test_a_unary_call_to_nobody_is_definite_and_one_to_a_mute_node_is_not() -> None:
-    async def work(port: int) -> tuple[Any, Any]:
+def test_refused_connection_is_definite_and_a_timeout_is_not() -> None:
+    async def scenario(port: int) -> tuple[Any, Any]:
         client = UnaryClient({"n1": f"{LOOPBACK}:{port}"})
         session = Session(
             PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADERLESS, ("n1",), 300_000_000
@@ -266,25 +268,25 @@ def test_a_unary_call_to_nobody_is_definite_and_one_to_a_mute_node_is_not() -> N
             await client.close()
         return refused.operation, silent.operation
 
-    refused, silent = with_port(work)
+    refused, silent = with_port(scenario)
     assert (refused.outcome, refused.error) == (Outcome.FAIL, "Unreachable")
     assert refused.attempts > 1
     assert (silent.outcome, silent.attempts) == (Outcome.UNKNOWN, 1)
 
 
 @pytest.mark.timing
-def test_a_node_that_comes_back_is_found_at_once() -> None:
-    async def work(port: int) -> list[float]:
+def test_restarted_node_is_reconnected_quickly() -> None:
+    async def scenario(port: int) -> list[float]:
         client = Pipelines({"n1": f"{LOOPBACK}:{port}"})
         taken = []
         try:
             for attempts in range(1, 10):
                 await asyncio.sleep(0.3 + attempts / 100)  # long enough for several refusals
-                async with serving(stored, port):
+                async with serving(put_response, port):
                     start = time.monotonic()
                     await client.opened(10)
                     taken.append(time.monotonic() - start)
-                    sink = Collected(1)
+                    sink = CollectingSink(1)
                     assert client.submit(attempt(), sink)
                     (result,) = await sink.all()
                     assert isinstance(result, storage_pb2.PutResponse)
@@ -292,4 +294,4 @@ def test_a_node_that_comes_back_is_found_at_once() -> None:
         finally:
             await client.close()
 
-    assert max(with_port(work)) < 0.07  # gRPC alone may take twice as long
+    assert max(with_port(scenario)) < 0.07  # gRPC alone may take twice as long

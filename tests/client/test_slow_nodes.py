@@ -1,4 +1,4 @@
-"""A client that may ask any node leaves a slow one, whichever side it is on."""
+"""A client that may contact any node avoids a slow one, in both replication styles."""
 
 import pytest
 

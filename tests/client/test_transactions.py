@@ -1,4 +1,4 @@
-"""Several keys at one moment, or nothing: requests, restarts, and what becomes of the money."""
+"""Multi-key transactions: requests, restarts, and the bank workload's invariant."""
 
 import re
 from dataclasses import replace
@@ -50,7 +50,9 @@ def read(*keys: str) -> storage_pb2.TransactRequest:
 def values(response: object) -> list[bytes | None]:
     """Return what a transaction read; None: missing or deleted."""
     assert isinstance(response, storage_pb2.TransactResponse)
-    live = [[each for each in one.versions if not each.tombstone] for one in response.reads]
+    live = [
+        [version for version in one.versions if not version.tombstone] for one in response.reads
+    ]
     return [versions[0].value if versions else None for versions in live]
 
 
@@ -61,7 +63,7 @@ def cluster() -> Cluster:
     return found
 
 
-def test_all_writes_or_none(cluster: Cluster) -> None:
+def test_transaction_applies_all_writes_or_none(cluster: Cluster) -> None:
     cluster.answer("n1", put("a", b"1"))
     done = cluster.answer("n1", transact({"a": None, "b": b"2"}, {"a": b"1", "b": None}))
     assert isinstance(done, storage_pb2.TransactResponse)
@@ -75,7 +77,7 @@ def test_all_writes_or_none(cluster: Cluster) -> None:
 def test_each_write_has_an_id_of_its_own(cluster: Cluster) -> None:
     cluster.answer("n1", transact({"a": b"1", "b": b"2"}, sequence=7))
     found = [cluster.answer("n1", get(key)) for key in "ab"]
-    assert [each.versions[0].write_id.sequence for each in found] == [7, 8]  # type: ignore[union-attr]
+    assert [entry.versions[0].write_id.sequence for entry in found] == [7, 8]  # type: ignore[union-attr]
 
 
 def test_a_retry_gets_the_first_answer_also_after_a_snapshot(cluster: Cluster) -> None:
@@ -92,7 +94,7 @@ TOO_MANY = {f"k{number}": b"" for number in range(129)}
 
 
 @pytest.mark.parametrize(
-    ("body", "words"),
+    ("body", "expected_text"),
     [
         (storage_pb2.TransactRequest(), "either reads keys, or writes keys"),
         (transact({}, {"a": b"1"}), "either reads keys, or writes keys"),
@@ -102,22 +104,24 @@ TOO_MANY = {f"k{number}": b"" for number in range(129)}
         (transact({"a": b"1"}, sequence=0), "write_id needs"),
     ],
 )
-def test_a_malformed_transaction_is_refused(body: storage_pb2.TransactRequest, words: str) -> None:
+def test_a_malformed_transaction_is_refused(
+    body: storage_pb2.TransactRequest, expected_text: str
+) -> None:
     problem = check(raft, raft.promises(RaftSettings(), 3), body)
     assert problem is not None
-    assert words in problem
+    assert expected_text in problem
 
 
-def test_who_has_no_transactions_says_so() -> None:
+def test_backend_without_transactions_rejects_them() -> None:
     problem = check(dynamo, dynamo.promises(dynamo.settings_type(), 3), read("a"))
     assert problem == "dynamo with these settings has no transactions"
 
 
-# The money.
+# Bank transfers.
 
 
-def transfers(family: Family, *changes: str) -> History:
-    """Return four seconds of transfers, of which a node misses one."""
+def run_transfers(family: Family, *changes: str) -> History:
+    """Return the history of a short transfer workload with one fault."""
     shorter = (
         "run.duration=2500ms",
         "run.warmup=0s",
@@ -129,25 +133,25 @@ def transfers(family: Family, *changes: str) -> History:
     return simulate(make_plan(scenario, 1), family).history
 
 
-@pytest.mark.parametrize("backend", [raft, primary_backup], ids=lambda each: each.name)
-def test_the_money_is_still_there(backend: Backend) -> None:
-    found = verdicts(transfers(Family.LEADER, f"cluster.leader={backend.name}"))
-    assert {name: each.verdict for name, each in found.items() if each.promised} == {
-        each: "valid" for each in found if found[each].promised
+@pytest.mark.parametrize("backend", [raft, primary_backup], ids=lambda backend: backend.name)
+def test_transactions_preserve_the_total_balance(backend: Backend) -> None:
+    found = verdicts(run_transfers(Family.LEADER, f"cluster.leader={backend.name}"))
+    assert {name: finding.verdict for name, finding in found.items() if finding.promised} == {
+        entry: "valid" for entry in found if found[entry].promised
     }
     assert found["money"].promised
     assert found["money"].counts == {"wrong_sums": 0, "left": 1000}
     assert "fit one order" in found["isolation"].summary
 
 
-def test_one_by_one_money_is_seen_on_its_way() -> None:
-    found = verdicts(transfers(Family.LEADERLESS))
+def test_transfers_without_transactions_expose_wrong_totals() -> None:
+    found = verdicts(run_transfers(Family.LEADERLESS))
     assert not found["money"].promised
     assert found["money"].verdict == found["isolation"].verdict == "violated"
     assert found["money"].counts["wrong_sums"] > 10
 
 
-def test_money_that_nobody_has_counted_at_the_end_may_be_gone() -> None:
+def test_total_balance_is_unknown_without_final_reads() -> None:
     plan = load_scenario("transfers", ["run.duration=1s", "run.warmup=0s", "fault=[]", "moment=[]"])
     money = verdicts(simulate(plan.plan, Family.LEADER, load_only=True).history)["money"]
     assert (money.verdict, money.violations) == ("unknown", 0)
@@ -163,23 +167,23 @@ class HalfMachine(StateMachine):
         return super().apply(index, entry)
 
 
-def half(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
+def create_half_raft(membership: Membership, settings: RaftSettings, rng: Random) -> RaftCore:
     return RaftCore(membership, settings, rng, HalfMachine)
 
 
-half_raft = replace(raft, name="half-raft", create=half)
+half_raft = replace(raft, name="half-raft", create=create_half_raft)
 
 
-def test_half_a_transaction_is_found() -> None:
-    found = verdicts(transfers(Family.LEADER, f"cluster.leader={__name__}:half_raft"))
+def test_partially_applied_transaction_is_detected() -> None:
+    found = verdicts(run_transfers(Family.LEADER, f"cluster.leader={__name__}:half_raft"))
     assert found["money"].verdict == found["isolation"].verdict == "violated"
     assert found["money"].promised
     assert found["isolation"].promised
     assert "wrote" in found["isolation"].summary
 
 
-def test_a_stored_history_of_transactions_is_judged() -> None:
-    """Format 3 is the first that has them."""
+def test_stored_history_of_transactions_is_checked() -> None:
+    """Format 3 is the first with transactions."""
     found = verdicts(read_history(TESTS / "support" / "history_of_format_3"))
     assert found["money"].counts == {"wrong_sums": 0, "left": 300}
     assert "fit one order" in found["isolation"].summary
@@ -188,16 +192,16 @@ def test_a_stored_history_of_transactions_is_judged() -> None:
 # Pairs of keys.
 
 
-def pairs(name: str, family: Family, *changes: str) -> dict[str, Finding]:
-    """Return the findings of a second with two pairs and no fault."""
+def run_key_pairs(name: str, family: Family, *changes: str) -> dict[str, Finding]:
+    """Return the findings of a one-second run with two key pairs and no fault."""
     shorter = ("run.duration=1s", "run.warmup=0s", "workload.keys.count=4", *changes)
     return verdicts(simulate(make_plan(load_scenario(name, shorter), 1), family).history)
 
 
-def test_an_order_has_its_items() -> None:
-    found = pairs("half-seen", Family.LEADER)["orders"]
+def test_transactions_make_an_order_and_its_items_visible_atomically() -> None:
+    found = run_key_pairs("half-seen", Family.LEADER)["orders"]
     assert (found.verdict, found.promised) == ("valid", True)
-    found = pairs("half-seen", Family.LEADERLESS)["orders"]
+    found = run_key_pairs("half-seen", Family.LEADERLESS)["orders"]
     assert (found.verdict, found.promised) == ("violated", False)
 
 
@@ -205,26 +209,26 @@ def test_an_order_has_its_items() -> None:
     ("check", "verdict", "level"),
     [("all", "valid", "fit one order"), ("written", "violated", "snapshot isolation, not serial")],
 )
-def test_the_client_decides_whether_two_doctors_can_leave(
+def test_write_skew_depends_on_which_keys_the_client_checks(
     check: str, verdict: str, level: str
 ) -> None:
-    found = pairs("write-skew", Family.LEADER, f"workload.check={check}")
+    found = run_key_pairs("write-skew", Family.LEADER, f"workload.check={check}")
     assert (found["on-call"].verdict, found["on-call"].promised) == (verdict, check == "all")
     assert (found["isolation"].verdict, found["isolation"].promised) == ("valid", True)
     assert level in found["isolation"].summary
 
 
-def test_who_has_read_in_a_transaction_does_not_write_on_an_older_read() -> None:
-    """Nine of ten writes were refused: their clients told of what they had written before."""
+def test_transactional_read_refreshes_the_context_of_the_next_write() -> None:
+    """Regression: nine of ten writes were rejected because they carried a stale context."""
     shorter = ("run.duration=1s", "run.warmup=0s", "workload.update.leader=put")
     certified = ("cluster.leader=multi_leader", "leader.multi_leader.mode=certified")
     checks = "leader.multi_leader.check_reads=true"
     plan = load_scenario("write-skew:written", [*shorter, *certified, checks]).plan
     writes = [e for e in simulate(plan, Family.LEADER).history.operations if e.kind.is_write]
-    assert sum(each.outcome is history.Outcome.OK for each in writes) > 0.8 * len(writes)
+    assert sum(write.outcome is history.Outcome.OK for write in writes) > 0.8 * len(writes)
 
 
-# Two readers, each of whom found one of two posts.
+# Long fork: each of two readers saw only one of two posts.
 FORK = (
     r"c\d+ found (c\d+:\d+ in k0001) and not (c\d+:\d+ in k0002) at \S+ s; "
     r"c\d+ found \2 and not \1 at \S+ s\."
@@ -244,20 +248,20 @@ FORK = (
         (Family.LEADER, ["cluster.leader=multi_leader"], "violated"),
         (Family.LEADERLESS, [], "violated"),
     ],
-    ids=["one read", "late reads", "page by page", "several leaders", "leaderless"],
+    ids=["one read", "stale reads", "page by page", "multi-leader", "leaderless"],
 )
 def test_readers_agree_which_post_came_first(
     family: Family, changes: list[str], verdict: str
 ) -> None:
-    found = pairs("long-fork", family, "run.duration=3s", "workload.keys.count=2", *changes)[
-        "posts"
-    ]
+    found = run_key_pairs(
+        "long-fork", family, "run.duration=3s", "workload.keys.count=2", *changes
+    )["posts"]
     assert (found.verdict, found.promised) == (verdict, verdict == "valid")
-    told = [each.words for each in found.witnesses]
-    assert all(re.fullmatch(FORK, each) for each in told), told
+    descriptions = [witness.words for witness in found.witnesses]
+    assert all(re.fullmatch(FORK, text) for text in descriptions), descriptions
 
 
-def test_listed_operations_of_a_transaction_are_asked_together() -> None:
+def test_listed_operations_of_a_transaction_share_one_request() -> None:
     listed = [
         {"client": "c1", "at": "1ms", "kind": "put", "key": key, "value": key, "transaction": "t"}
         for key in "ab"
@@ -270,7 +274,7 @@ def test_listed_operations_of_a_transaction_are_asked_together() -> None:
         "workload": {"kind": "explicit", "clients": 1, "operation": [*read, *listed]},
     }
     plan = read_scenario(document, "listed", "listed").plan
-    together = [len(each.also) for each in plan.operations("c1", Family.LEADER)]
+    together = [len(operation.also) for operation in plan.operations("c1", Family.LEADER)]
     assert together == [1, 1]
     assert len([*plan.operations("c1", Family.LEADERLESS)]) == 4
     found = verdicts(simulate(plan, Family.LEADER).history)

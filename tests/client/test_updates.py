@@ -1,4 +1,4 @@
-"""Counters, sets and lists over plain keys: what a client writes, having read what it read."""
+"""Client-side counters, sets and lists: the value written after a read."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -8,28 +8,28 @@ from replication.errors import NothingRead
 from replication.history import OperationKind
 from replication.plan.model import PlannedOperation, Update
 
-sets = st.lists(st.sampled_from("abcdefgh"), unique=True).map(lambda each: ",".join(sorted(each)))
+sets = st.lists(st.sampled_from("abcdefgh"), unique=True).map(lambda items: ",".join(sorted(items)))
 lists = st.lists(st.sampled_from("abcdefgh"), unique=True).map(",".join)
 
 
 @given(st.lists(sets, max_size=4))
 def test_a_set_loses_nothing_of_any_sibling(siblings: list[str]) -> None:
     found = elements(updated(Update.ADD, siblings, "new"))
-    assert found == sorted({"new", *(each for value in siblings for each in elements(value))})
+    assert found == sorted({"new", *(element for value in siblings for element in elements(value))})
 
 
 @given(st.lists(lists, max_size=4))
 def test_a_list_keeps_the_longest_as_it_is_and_loses_no_element(siblings: list[str]) -> None:
     found = merged(siblings)
-    assert sorted(found) == sorted({each for value in siblings for each in elements(value)})
+    assert sorted(found) == sorted({element for value in siblings for element in elements(value)})
     longest = max(map(elements, siblings), key=len, default=[])
-    assert len([each for each in siblings if elements(each) == found[: len(longest)]]) > 0 or (
-        not siblings
-    )
+    assert len(
+        [sibling for sibling in siblings if elements(sibling) == found[: len(longest)]]
+    ) > 0 or (not siblings)
     assert elements(updated(Update.APPEND, siblings, "new")) == [*found, "new"]
 
 
-def test_a_counter_that_met_siblings_keeps_the_greatest() -> None:
+def test_counter_with_siblings_increments_the_maximum() -> None:
     assert updated(Update.COUNT, [], "1") == "1"
     assert updated(Update.COUNT, ["9"], "1") == "10"
     assert updated(Update.COUNT, ["9", "11", "no number"], "1") == "12"
@@ -39,7 +39,7 @@ def planned(kind: OperationKind, **more: object) -> PlannedOperation:
     return PlannedOperation("c1", 2, None, kind, "k", value="c1-2", **more)  # type: ignore[arg-type]
 
 
-def test_an_update_without_a_read_is_not_made() -> None:
+def test_update_without_a_preceding_read_fails() -> None:
     write = planned(OperationKind.PUT, update=Update.ADD)
     assert derived(write, None) == (write, NothingRead())
     value, problem = derived(write, ["a", "b"])

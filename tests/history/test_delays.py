@@ -1,4 +1,4 @@
-"""What probes say of the legs of an operation, and what of it counts."""
+"""Delays per leg from latency probes, and which samples are used."""
 
 from itertools import pairwise
 
@@ -7,7 +7,7 @@ from replication.v1 import peer_pb2
 from tests.support.histories import Script, at
 
 
-def test_a_probe_says_how_long_every_leg_takes() -> None:
+def test_probe_yields_the_delay_of_every_leg() -> None:
     probe = peer_pb2.Probe(
         decided_ns=120, left_ns=130, sent_ns=150, taken_ns=190, sync_begin_ns=104, sync_end_ns=109
     )
@@ -23,32 +23,32 @@ def test_a_probe_says_how_long_every_leg_takes() -> None:
     }
 
 
-def test_probes_count_in_the_order_in_which_they_came() -> None:
+def test_probes_are_ordered_by_arrival() -> None:
     probes = [peer_pb2.Probe(taken_ns=taken_ns) for taken_ns in (7, 3, 5)]
     assert legs(probes)["queue"] == [(0, 3), (0, 5), (0, 7)]
 
 
-def test_what_was_on_its_way_while_a_fault_lasted_is_left_out() -> None:
+def test_delays_that_overlap_a_fault_are_excluded() -> None:
     spans = {"write": [(0, 5), (90, 110), (150, 160), (250, 800), (310, 317)], "read": []}
     assert undisturbed(spans, [(100, 300)]) == {"write": [5, 7]}
     assert undisturbed(spans, [(0, 900)]) == {}
 
 
-def test_of_many_delays_an_even_selection_is_kept() -> None:
+def test_many_delays_are_downsampled_evenly() -> None:
     spans = {"write": [(0, number) for number in range(3 * SAMPLES_MAX)]}
     kept = undisturbed(spans, [])["write"]
     assert SAMPLES_MAX // 2 < len(kept) <= SAMPLES_MAX
     assert {after - before for before, after in pairwise(kept)} == {4}
 
 
-def test_only_the_load_counts() -> None:
+def test_delays_outside_the_workload_are_excluded() -> None:
     script = Script()
     script.history.load_start_ns, script.history.load_end_ns = at(100), at(900)
     spans = {"write": [(at(ms), at(ms) + ms) for ms in (50, 200, 950)]}
     assert undisturbed(spans, quiet_times(script.history)) == {"write": [200]}
 
 
-def test_a_link_fault_lasts_until_the_last_node_says_that_it_is_over() -> None:
+def test_link_fault_lasts_until_the_last_node_reports_its_end() -> None:
     script = Script()
     script.fault("jitter", ["n1", "n2"], 100, 200)
     script.fault("kill", ["n3"], 400, 500)

@@ -1,4 +1,4 @@
-"""What a core is shown when its clocks are wrong: the wall clock jumps, the other one never."""
+"""Clock faults: the wall clock may jump, but the monotonic clock never does."""
 
 import time
 
@@ -11,8 +11,8 @@ from replication.node.clock import ClockFault
 SECOND_NS = 1_000_000_000
 
 
-class Machine:
-    """The clocks of a machine that stand still until the test moves them."""
+class FakeSystemClock:
+    """Fake system clocks that advance only when the test advances them."""
 
     def __init__(self, patch: pytest.MonkeyPatch) -> None:
         self.now_ns = 5 * SECOND_NS
@@ -24,17 +24,17 @@ class Machine:
 
 
 @pytest.fixture
-def machine(monkeypatch: pytest.MonkeyPatch) -> Machine:
-    return Machine(monkeypatch)
+def machine(monkeypatch: pytest.MonkeyPatch) -> FakeSystemClock:
+    return FakeSystemClock(monkeypatch)
 
 
-def test_without_a_fault_it_is_the_machines_clock() -> None:
+def test_node_clock_equals_the_system_clock_without_a_fault() -> None:
     before = time.monotonic_ns()
     now = NodeClock().now()
     assert before <= now.monotonic_ns <= time.monotonic_ns()
 
 
-def test_an_offset_moves_the_wall_clock_alone(machine: Machine) -> None:
+def test_offset_affects_only_the_wall_clock(machine: FakeSystemClock) -> None:
     clock = NodeClock()
     clock.set(ClockFault(offset_ns=-2 * SECOND_NS))
     now = clock.now()
@@ -47,7 +47,7 @@ def test_an_offset_moves_the_wall_clock_alone(machine: Machine) -> None:
 
 @pytest.mark.parametrize("ppm", [100_000, -100_000])
 def test_a_drift_changes_the_rate_of_both_and_the_monotonic_clock_never_jumps(
-    machine: Machine, ppm: int
+    machine: FakeSystemClock, ppm: int
 ) -> None:
     clock = NodeClock()
     before = clock.now().monotonic_ns
@@ -57,20 +57,20 @@ def test_a_drift_changes_the_rate_of_both_and_the_monotonic_clock_never_jumps(
     gained_ns = ppm * 10_000
     assert clock.now().monotonic_ns == before + 10 * SECOND_NS + gained_ns
     assert clock.wall_error_ns() == gained_ns
-    # A timer for a moment of this clock is set in the machine's time.
+    # A timer for a time on the faulty clock is converted to true time.
     due_ns = clock.now().monotonic_ns + SECOND_NS
     machine.pass_time(clock.delay_ns(due_ns) / SECOND_NS)
     assert abs(clock.now().monotonic_ns - due_ns) < 10
     at_the_end = clock.now().monotonic_ns
     clock.set(ClockFault())
     assert clock.now().monotonic_ns == at_the_end
-    assert clock.wall_error_ns() == 0, "the wall clock is put right"
+    assert clock.wall_error_ns() == 0, "the wall clock is corrected"
     machine.pass_time(1)
     assert clock.now().monotonic_ns == at_the_end + SECOND_NS
     assert clock.true_ns() == machine.now_ns
 
 
-def test_a_strobe_comes_and_goes(machine: Machine) -> None:
+def test_strobe_toggles_the_offset(machine: FakeSystemClock) -> None:
     clock = NodeClock()
     clock.set(ClockFault(offset_ns=SECOND_NS, strobe_ns=SECOND_NS // 10))
     seen = []
@@ -80,6 +80,6 @@ def test_a_strobe_comes_and_goes(machine: Machine) -> None:
     assert seen == [1, 0, 1, 0, 1, 0]
 
 
-def test_what_is_out_of_range_is_told() -> None:
+def test_out_of_range_clock_fault_is_reported() -> None:
     assert problems(ClockFault(1, 5, 6)) == []
     assert len(problems(ClockFault(0, 200_001, -1))) == 2

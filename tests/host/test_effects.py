@@ -1,7 +1,7 @@
-"""Effects leave in the order the core listed them, and none before what it rests on is durable.
+"""Effects are performed in order, and only after the preceding writes are durable.
 
-Real and virtual nodes have a performer each, since one loop for both would slow the simulation
-down. Both have to keep the same rule here.
+Real and simulated nodes have separate executors, since sharing one would slow the simulation down.
+Both are tested against the same rule.
 """
 
 from collections.abc import Callable
@@ -27,10 +27,10 @@ from replication.simulation.loop import Timeline
 from replication.v1 import event_pb2, storage_pb2
 
 
-class World(Protocol):
-    """A performer with a disk that is as slow as the test wants."""
+class Harness(Protocol):
+    """An effect executor whose disk syncs complete when the test says so."""
 
-    left: list[Any]  # messages, answers and events, in the order in which they left
+    performed: list[Any]  # performed messages, replies and events, in order
 
     def turn(self, *effects: Effect) -> None: ...
 
@@ -38,13 +38,13 @@ class World(Protocol):
     def syncing(self) -> bool: ...
 
     def end_sync(self) -> int:
-        """End the sync that was asked for; return how many persists are durable now."""
+        """Complete the pending sync; return how many persists are durable now."""
 
 
 @dataclass
-class Real:
+class RealHarness:
     store: Store
-    left: list[Any] = field(default_factory=list)
+    performed: list[Any] = field(default_factory=list)
     asked: int = 0
     ended: int = 0
 
@@ -70,41 +70,47 @@ class Real:
         return durable
 
     def send(self, effect: Send) -> None:
-        self.left.append(effect.message)
+        self.performed.append(effect.message)
 
     def reply(self, effect: Reply) -> None:
-        self.left.append(effect.result)
+        self.performed.append(effect.result)
 
     def observe(self, effect: Observe) -> None:
-        self.left.append(effect.event)
+        self.performed.append(effect.event)
 
 
-class Leaving(list[Any]):
-    """A list that also notes in ``left`` what is added."""
+class RecordingList(list[Any]):
+    """A list that also copies appended items to ``performed``."""
 
-    def __init__(self, left: list[Any], part: Callable[[Any], Any] = lambda each: each) -> None:
+    def __init__(
+        self, performed: list[Any], part: Callable[[Any], Any] = lambda item: item
+    ) -> None:
         super().__init__()
-        self._left, self._part = left, part
+        self._performed, self._part = performed, part
 
     def append(self, item: Any) -> None:
         super().append(item)
-        self._left.append(self._part(item))
+        self._performed.append(self._part(item))
 
 
-class Virtual:
+class SimulatedHarness:
     def __init__(self) -> None:
-        self.left: list[Any] = []
+        self.performed: list[Any] = []
         self._timeline = Timeline()
         self._disk = Disk(DiskSettings(commit=Constant(1000)), Random(1))
-        link = SimpleNamespace(waiting=Leaving(self.left), ship=lambda _: link.waiting.clear())
-        answered = SimpleNamespace(body=None, answer=lambda _, __, result: self.left.append(result))
+        link = SimpleNamespace(
+            waiting=RecordingList(self.performed), ship=lambda _: link.waiting.clear()
+        )
+        answered = SimpleNamespace(
+            body=None, answer=lambda _, __, result: self.performed.append(result)
+        )
         node = SimpleNamespace(
             name="n1",
             timeline=self._timeline,
             disk=self._disk,
             links={"n2": link},
             calls=dict.fromkeys(range(1000), answered),
-            events=Leaving(self.left, lambda each: each[2]),
+            events=RecordingList(self.performed, lambda entry: entry[2]),
             watcher=None,
         )
         self.performer = VirtualPerformer(node)  # type: ignore[arg-type]
@@ -124,8 +130,12 @@ class Virtual:
 
 
 @pytest.fixture(params=["real", "virtual"])
-def world(request: pytest.FixtureRequest, tmp_path: Path) -> World:
-    return Real(Store(tmp_path / "store.log")) if request.param == "real" else Virtual()
+def world(request: pytest.FixtureRequest, tmp_path: Path) -> Harness:
+    return (
+        RealHarness(Store(tmp_path / "store.log"))
+        if request.param == "real"
+        else SimulatedHarness()
+    )
 
 
 _numbers = count()
@@ -147,11 +157,11 @@ def observe() -> Observe:
     return Observe(event_pb2.Event(peer_trusted=event_pb2.PeerTrusted(peer="n2")))
 
 
-def inside(*effects: Effect) -> list[Any]:
-    """Return what leaves of effects: the message, the answer, the event."""
+def payloads(*effects: Effect) -> list[Any]:
+    """Return the message, reply or event of each effect."""
     found: list[Any] = []
-    for each in effects:
-        match each:
+    for effect in effects:
+        match effect:
             case Send(_, message):
                 found.append(message)
             case Reply(_, result):
@@ -161,29 +171,29 @@ def inside(*effects: Effect) -> list[Any]:
     return found
 
 
-def test_nothing_behind_a_persist_leaves_before_the_sync(world: World) -> None:
+def test_effects_after_a_persist_wait_for_the_sync(world: Harness) -> None:
     early, late = send(1), [send(2), reply(3), observe()]
     world.turn(early, persist(), *late)
-    assert world.left == inside(early)
+    assert world.performed == payloads(early)
     world.end_sync()
-    assert world.left == inside(early, *late)
+    assert world.performed == payloads(early, *late)
     assert not world.syncing
 
 
-def test_a_later_call_does_not_overtake_the_sync_of_an_earlier_one(world: World) -> None:
-    """What a core does next rests on its own unsynced write: it may have counted its own copy."""
+def test_a_later_call_does_not_overtake_the_sync_of_an_earlier_one(world: Harness) -> None:
+    """Later effects depend on the unsynced write too: the core may have counted its own copy."""
     late = [send(1), send(2), reply(3)]
     world.turn(persist(), late[0])
     world.turn(*late[1:])
-    assert world.left == []
+    assert world.performed == []
     world.end_sync()
-    assert world.left == inside(*late)
+    assert world.performed == payloads(*late)
 
 
-def test_effects_without_a_persist_leave_at_once(world: World) -> None:
+def test_effects_without_a_persist_are_performed_immediately(world: Harness) -> None:
     effects = [send(1), reply(2)]
     world.turn(*effects)
-    assert world.left == inside(*effects)
+    assert world.performed == payloads(*effects)
     assert not world.syncing
 
 
@@ -196,42 +206,41 @@ steps = st.lists(st.one_of(st.lists(kinds, max_size=6), st.just("sync")), max_si
 def test_order_and_durability_hold_whenever_syncs_end(
     tmp_path_factory: pytest.TempPathFactory, virtual: bool, steps: list[list[str] | str]
 ) -> None:
-    """The list of effects that left is a prefix of the list the core made, persists left out, and
-    each persist in front of the last one that left was synced before."""
+    """The performed effects are a prefix of the core's, and all persists in it are synced."""
     store = None if virtual else Store(tmp_path_factory.mktemp("order") / "store.log", "off")
-    world: World = Virtual() if store is None else Real(store)
-    made: list[Effect] = []
+    world: Harness = SimulatedHarness() if store is None else RealHarness(store)
+    emitted: list[Effect] = []
     durable = 0
     for step in steps:
         if step != "sync":
             turn: list[Effect] = []
             for kind in step:
-                number = len(made) + len(turn)
+                number = len(emitted) + len(turn)
                 turn.append(
                     {"P": persist(), "S": send(number), "R": reply(number), "O": observe()}[kind]
                 )
-            made += turn
+            emitted += turn
             world.turn(*turn)
         elif world.syncing:
             durable = world.end_sync()
-        assert world.left == _may_leave(made, durable)
+        assert world.performed == _releasable_payloads(emitted, durable)
     while world.syncing:
         world.end_sync()
-    assert world.left == inside(*made)
+    assert world.performed == payloads(*emitted)
     if store is not None:
         store.abandon()
 
 
-def _may_leave(made: list[Effect], durable: int) -> list[Any]:
-    """Return what the effects in front of the first persist that is not durable let out."""
-    persists = [place for place, effect in enumerate(made) if isinstance(effect, Persist)]
-    return inside(*made[: persists[durable]] if durable < len(persists) else made)
+def _releasable_payloads(emitted: list[Effect], durable: int) -> list[Any]:
+    """Return the payloads of the effects before the first persist that is not durable."""
+    persists = [place for place, effect in enumerate(emitted) if isinstance(effect, Persist)]
+    return payloads(*emitted[: persists[durable]] if durable < len(persists) else emitted)
 
 
-def test_what_comes_during_a_sync_waits_for_the_next_and_all_of_it_shares_one(
+def test_persists_during_a_sync_share_the_next_sync(
     tmp_path: Path,
 ) -> None:
-    world = Real(Store(tmp_path / "store.log"))
+    world = RealHarness(Store(tmp_path / "store.log"))
     answers = [reply(number) for number in range(1, 10)]
     world.turn(persist(), answers[0])
     covered_by_first = world.store.sync()
@@ -239,33 +248,33 @@ def test_what_comes_during_a_sync_waits_for_the_next_and_all_of_it_shares_one(
         world.turn(persist(), answer)
     assert world.asked == 1
     world.performer.synced(covered_by_first)
-    assert world.left == inside(answers[0])
+    assert world.performed == payloads(answers[0])
     assert world.asked == 2
     world.performer.synced(world.store.sync())
-    assert world.left == inside(*answers)
+    assert world.performed == payloads(*answers)
     assert world.asked == 2
 
 
 def test_an_event_carries_the_time_at_which_the_core_decided(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    world = Real(Store(tmp_path / "store.log"))
+    world = RealHarness(Store(tmp_path / "store.log"))
     monkeypatch.setattr("replication.host.effects.monotonic_ns", lambda: 17)
     world.turn(persist(), observe())
     monkeypatch.setattr("replication.host.effects.monotonic_ns", lambda: 99)
     world.turn(send(1))
     world.end_sync()
-    (event, _) = world.left
+    (event, _) = world.performed
     assert event.monotonic_ns == 17
 
 
-def test_without_syncs_effects_leave_once_the_write_is_with_the_operating_system(
+def test_effects_wait_only_for_the_write_call_when_sync_is_off(
     tmp_path: Path,
 ) -> None:
     path = tmp_path / "store.log"
-    world = Real(Store(path, "off"))
+    world = RealHarness(Store(path, "off"))
     world.performer = Performer(world.store, world, None)  # type: ignore[arg-type]
     answer = reply(1)
     world.turn(persist(), answer)
-    assert world.left == inside(answer)
+    assert world.performed == payloads(answer)
     assert path.stat().st_size == world.store.stored_bytes > world.store.synced_bytes

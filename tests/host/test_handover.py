@@ -1,4 +1,4 @@
-"""A leader that is told to stop lets somebody else lead before it goes (dissertation §3.10)."""
+"""A leader transfers leadership before a graceful shutdown (dissertation §3.10)."""
 
 import asyncio
 from pathlib import Path
@@ -8,32 +8,32 @@ from tests.support.harness.host_cluster import Nodes, eventually, nodes_in_proce
 
 
 def leader_of(nodes: Nodes) -> str | None:
-    """Return who leads, None while nobody does or more than one node believes so."""
-    leads = [
+    """Return the leader, or None unless exactly one node claims to lead."""
+    leaders = [
         name
-        for name, each in nodes.processes.items()
-        if each.node.core.status().role == event_pb2.ROLE_LEADER
+        for name, process in nodes.processes.items()
+        if process.node.core.status().role == event_pb2.ROLE_LEADER
     ]
-    return leads[0] if len(leads) == 1 else None
+    return leaders[0] if len(leaders) == 1 else None
 
 
-def test_a_leader_that_is_stopped_hands_over_and_nobody_has_to_time_out(tmp_path: Path) -> None:
+def test_stopping_leader_transfers_leadership_without_an_election_timeout(tmp_path: Path) -> None:
     async def run() -> None:
         async with (
             asyncio.timeout(60),
             nodes_in_process(tmp_path, 3, backend="leader.raft:backend") as nodes,
         ):
-            await eventually(lambda: leader_of(nodes), "somebody leads")
+            await eventually(lambda: leader_of(nodes), "a leader is elected")
             first = leader_of(nodes)
             assert first is not None
             await nodes.clients[first].put("k", b"v")
             stopped = nodes.processes.pop(first)
             counted = {name: pre_votes(nodes, name) for name in nodes.processes}
-            await stopped.stop("told to")
-            await eventually(lambda: leader_of(nodes), "somebody else leads")
+            await stopped.stop("test")
+            await eventually(lambda: leader_of(nodes), "another node leads")
             second = leader_of(nodes)
             assert second is not None
-            # Who stands because a leader fell silent asks first; who was asked to lead does not.
+            # An election timeout starts with a pre-vote; a leadership transfer skips it.
             assert pre_votes(nodes, second) == counted[second]
             assert await nodes.clients[second].get("k") == b"v"
 
@@ -41,5 +41,5 @@ def test_a_leader_that_is_stopped_hands_over_and_nobody_has_to_time_out(tmp_path
 
 
 def pre_votes(nodes: Nodes, name: str) -> int:
-    """Return how often a node has asked whether it would win."""
+    """Return the number of pre-vote rounds that a node has started."""
     return nodes.processes[name].node.core.status().counters["pre_votes"]

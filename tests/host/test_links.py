@@ -1,4 +1,4 @@
-"""Peer links: one frame outstanding, faults per direction with evidence, peers that come and go."""
+"""Peer links: one frame in flight, faults per direction, and reconnection."""
 
 import asyncio
 import socket
@@ -21,15 +21,15 @@ from tests.support.harness.host_cluster import (
     SECRET,
     Client,
     Nodes,
-    configs,
     eventually,
-    held_ports,
+    make_configs,
     nodes_in_process,
+    reserve_ports,
 )
 
 
-class Peer(asyncio.Protocol):
-    """A peer that answers frames when the test says so. It has one connection at a time."""
+class FakePeer(asyncio.Protocol):
+    """A fake peer that acknowledges frames on demand. It has one connection at a time."""
 
     def __init__(self) -> None:
         self.hellos: list[peer_pb2.Hello] = []
@@ -41,38 +41,38 @@ class Peer(asyncio.Protocol):
         assert isinstance(transport, asyncio.Transport)
         self.transport = transport
         self.data = b""
-        self.met = False
+        self.has_hello = False
 
     def data_received(self, data: bytes) -> None:
         self.data += data
         while len(self.data) >= 4 and len(self.data) >= 4 + (size := int.from_bytes(self.data[:4])):
             frame, self.data = self.data[4 : 4 + size], self.data[4 + size :]
-            if self.met:
+            if self.has_hello:
                 self.frames.append(peer_pb2.Batch.FromString(frame))
                 self.unanswered += 1
                 self.most_unanswered = max(self.most_unanswered, self.unanswered)
             else:
-                self.met = True
+                self.has_hello = True
                 self.hellos.append(peer_pb2.Hello.FromString(frame))
-                self.say(b"")
+                self.send_frame(b"")
 
-    def say(self, frame: bytes) -> None:
+    def send_frame(self, frame: bytes) -> None:
         self.transport.write(len(frame).to_bytes(4) + frame)
 
     def answer(self) -> None:
-        """Answer the last frame."""
+        """Acknowledge the last frame."""
         self.unanswered -= 1
-        self.say(b"")
+        self.send_frame(b"")
 
 
 parse = event_pb2.Event.FromString
 
 
-def with_peer(story: Callable[[Peer, Link], Awaitable[None]]) -> None:
-    """Run ``story`` with a link to a hand-operated peer."""
+def with_peer(scenario: Callable[[FakePeer, Link], Awaitable[None]]) -> None:
+    """Run ``scenario`` with a link to a fake peer."""
 
     async def run() -> None:
-        peer = Peer()
+        peer = FakePeer()
         server = await asyncio.get_running_loop().create_server(lambda: peer, "127.0.0.1", 0)
         port = server.sockets[0].getsockname()[1]
         link = Link("n1", "n2", f"127.0.0.1:{port}", SECRET, Random(1), parse)
@@ -80,7 +80,7 @@ def with_peer(story: Callable[[Peer, Link], Awaitable[None]]) -> None:
         link.start(lambda _sender, _message: None, bugs.append)
         try:
             async with asyncio.timeout(60):
-                await story(peer, link)
+                await scenario(peer, link)
         finally:
             await link.stop()
             server.close()
@@ -89,8 +89,8 @@ def with_peer(story: Callable[[Peer, Link], Awaitable[None]]) -> None:
     asyncio.run(run())
 
 
-async def arrived(peer: Peer, count: int) -> None:
-    """Answer every frame until so many messages have come."""
+async def wait_for_messages(peer: FakePeer, count: int) -> None:
+    """Acknowledge every frame until ``count`` messages have arrived."""
 
     def all_here() -> bool:
         if peer.unanswered:
@@ -100,8 +100,8 @@ async def arrived(peer: Peer, count: int) -> None:
     await eventually(all_here, "everything arrives")
 
 
-def test_what_queues_up_until_the_answer_goes_into_the_next_frame() -> None:
-    async def story(peer: Peer, link: Link) -> None:
+def test_messages_queued_before_the_ack_form_the_next_frame() -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"0")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         for number in range(1, 50):
@@ -119,11 +119,11 @@ def test_what_queues_up_until_the_answer_goes_into_the_next_frame() -> None:
         assert peer.hellos == [peer_pb2.Hello(sender="n1", secret=SECRET)]
         assert (link.messages_sent, link.bytes_sent) == (50, 10 + 2 * 40)
 
-    with_peer(story)
+    with_peer(scenario)
 
 
 def test_exactly_one_frame_is_outstanding_under_load() -> None:
-    async def story(peer: Peer, link: Link) -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         sent = 0
         for _ in range(200):
             for _ in range(3):
@@ -132,13 +132,13 @@ def test_exactly_one_frame_is_outstanding_under_load() -> None:
             if peer.unanswered:
                 peer.answer()
             await asyncio.sleep(0)
-        await arrived(peer, sent)
+        await wait_for_messages(peer, sent)
         assert peer.most_unanswered == 1
         messages = [message for frame in peer.frames for message in frame.messages]
         assert messages == [b"%d" % number for number in range(sent)]
         assert len(peer.frames) < 200
 
-    with_peer(story)
+    with_peer(scenario)
 
 
 def test_frames_are_bounded_by_bytes_and_a_larger_message_goes_alone(
@@ -146,25 +146,25 @@ def test_frames_are_bounded_by_bytes_and_a_larger_message_goes_alone(
 ) -> None:
     monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
 
-    async def story(peer: Peer, link: Link) -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"first")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         sizes = [40, 40, 40, 250, 60, 40, 1, 300]
         for size in sizes:
             link.send(bytes(size))
-        await arrived(peer, 9)
+        await wait_for_messages(peer, 9)
         frames = [[len(message) for message in frame.messages] for frame in peer.frames[1:]]
         assert frames == [[40, 40], [40], [250], [60, 40], [1], [300]]
 
-    with_peer(story)
+    with_peer(scenario)
 
 
-def test_a_larger_message_with_nothing_behind_it_goes_alone_too(
+def test_oversized_message_at_the_end_of_the_queue_is_sent_alone(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(links_module, "FRAME_BYTES", 100)
 
-    async def story(peer: Peer, link: Link) -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(bytes(101))
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         link.send(bytes(102))
@@ -172,41 +172,41 @@ def test_a_larger_message_with_nothing_behind_it_goes_alone_too(
         await eventually(lambda: len(peer.frames) == 2, "the second frame")
         assert [len(frame.messages[0]) for frame in peer.frames] == [101, 102]
 
-    with_peer(story)
+    with_peer(scenario)
 
 
-def test_every_message_of_a_burst_waits_for_its_turn_on_a_narrow_link() -> None:
-    async def story(peer: Peer, link: Link) -> None:
+def test_throttled_link_delivers_a_burst_in_order() -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         await eventually(lambda: link.connected, "the link is up")
         link.set_faults(Fault(bytes_per_s=10_000_000), None)
         link.send(b"0".rjust(200_000))
-        for number in range(1, 501):  # close to each other behind it
+        for number in range(1, 501):  # small messages queued behind the large one
             link.send(b"%d" % number)
         assert (link.outbound.throttled, link.outbound.in_flight) == (501, 501)
-        await arrived(peer, 501)
-        messages = [int(each) for frame in peer.frames for each in frame.messages]
+        await wait_for_messages(peer, 501)
+        messages = [int(message) for frame in peer.frames for message in frame.messages]
         assert messages == list(range(501)), "nothing overtakes"
 
-    with_peer(story)
+    with_peer(scenario)
 
 
-def test_a_peer_that_answers_nothing_costs_bounded_memory_and_the_newest_messages(
+def test_queue_for_an_unresponsive_peer_is_bounded_and_drops_the_newest_messages(
     monkeypatch: pytest.MonkeyPatch,
 ) -> None:
     monkeypatch.setattr(links_module, "QUEUE_BYTES_MAX", 1000)
     monkeypatch.setattr(links_module, "STALL_SECONDS", 0.2)
 
-    async def story(peer: Peer, link: Link) -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"first")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         for _ in range(15):
             link.send(bytes(100))
         assert link.queue_dropped == 5
-        await eventually(lambda: link.queue_dropped == 15, "what waits is too old by now")
+        await eventually(lambda: link.queue_dropped == 15, "the stale queue is dropped")
         assert not link.connected
         link.send(b"dropped at once")
         assert link.queue_dropped == 16
-        # It was only slow: with its answer the link goes on, on the same connection.
+        # The peer was only slow: after its acknowledgement the same connection is used.
         peer.answer()
         await eventually(lambda: link.frames_sent == 1, "the answer")
         link.send(b"again")
@@ -214,12 +214,12 @@ def test_a_peer_that_answers_nothing_costs_bounded_memory_and_the_newest_message
         assert list(peer.frames[1].messages) == [b"again"]
         assert len(peer.hellos) == 1
 
-    with_peer(story)
+    with_peer(scenario)
 
 
 @pytest.mark.parametrize("last", [b"\0\0\0\3why", b"HTTP/1.1 400 Bad Request", b""])
-def test_a_peer_that_ends_the_connection_is_called_again(last: bytes) -> None:
-    async def story(peer: Peer, link: Link) -> None:
+def test_link_reconnects_after_the_peer_closes_the_connection(last: bytes) -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"lost")
         await eventually(lambda: len(peer.frames) == 1, "the frame")
         if last:
@@ -232,27 +232,27 @@ def test_a_peer_that_ends_the_connection_is_called_again(last: bytes) -> None:
         link.send(b"again")
         await eventually(lambda: len(peer.frames) == 2, "the next frame")
 
-    with_peer(story)
+    with_peer(scenario)
 
 
 @pytest.mark.parametrize(
-    ("frames", "words"),
+    ("frames", "error_text"),
     [
-        ([peer_pb2.Hello(sender="n2", secret="a guess")], "the secret is not the cluster's"),
-        ([peer_pb2.Hello(sender="n9", secret=SECRET)], "'n9' is no peer of this node"),
-        ([peer_pb2.Hello(sender="n" * 2000)], "a frame of 2003 bytes, at most 1024 are taken"),
+        ([peer_pb2.Hello(sender="n2", secret="a guess")], "wrong cluster secret"),
+        ([peer_pb2.Hello(sender="n9", secret=SECRET)], "'n9' is not a peer of this node"),
+        ([peer_pb2.Hello(sender="n" * 2000)], "frame of 2003 bytes exceeds the limit of 1024"),
         (
             [peer_pb2.Hello(sender="n2", secret=SECRET), peer_pb2.Batch(messages=[b"\xff"])],
-            "a message is not of this backend's type",
+            "cannot decode the message for this backend",
         ),
     ],
 )
-def test_who_says_what_no_peer_would_is_told_why_and_left(
-    tmp_path: Path, frames: list[Message], words: str
+def test_invalid_frame_gets_an_error_and_is_disconnected(
+    tmp_path: Path, frames: list[Message], error_text: str
 ) -> None:
     async def run() -> None:
-        with held_ports(2) as ports:
-            config = configs(tmp_path, ports)["n1"]
+        with reserve_ports(2) as ports:
+            config = make_configs(tmp_path, ports)["n1"]
             node = HostProcess(config)
             await node.start()
             reader, writer = await asyncio.open_connection(*config.peer_address)
@@ -262,7 +262,7 @@ def test_who_says_what_no_peer_would_is_told_why_and_left(
                 writer.write(len(data).to_bytes(4) + data)
             answers = await reader.read()
             taken = bytes(4 * (len(frames) - 1))
-            assert answers == taken + len(words).to_bytes(4) + words.encode()
+            assert answers == taken + len(error_text).to_bytes(4) + error_text.encode()
             writer.close()
             await node.stop("test")
             assert not node.node.failed.done()
@@ -270,7 +270,7 @@ def test_who_says_what_no_peer_would_is_told_why_and_left(
     asyncio.run(asyncio.wait_for(run(), 20))
 
 
-def heard(nodes: Nodes, listener: str, sender: str) -> int:
+def received_count(nodes: Nodes, listener: str, sender: str) -> int:
     """Return how many messages of ``sender`` the core of ``listener`` received."""
     core = nodes.processes[listener].node.core
     return core.status().counters[f"heard_{sender}"]
@@ -284,7 +284,7 @@ def test_messages_reach_all_peers(tmp_path: Path) -> None:
             for listener in nodes.processes:
                 for sender in nodes.processes.keys() - {listener}:
                     await eventually(
-                        lambda one=listener, other=sender: heard(nodes, one, other) == 1,
+                        lambda one=listener, other=sender: received_count(nodes, one, other) == 1,
                         f"{listener} hears {sender}",
                     )
             links = (await nodes.clients["n1"].status()).host.links
@@ -295,7 +295,7 @@ def test_messages_reach_all_peers(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-def test_who_does_not_say_who_it_is_is_hung_up_on_and_peers_stay(
+def test_connection_without_a_hello_times_out_and_peers_stay_connected(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(links_module, "HELLO_SECONDS", 0.1)
@@ -304,11 +304,11 @@ def test_who_does_not_say_who_it_is_is_hung_up_on_and_peers_stay(
         async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
             address = nodes.processes["n1"]._config.peer_address
             reader, writer = await asyncio.open_connection(*address)
-            writer.write(b"\0\0")  # half of a size
-            assert (await reader.read())[4:] == b"it does not say who it is"
+            writer.write(b"\0\0")  # half of a length prefix
+            assert (await reader.read())[4:] == b"handshake timed out"
             writer.close()
             await nodes.clients["n2"].put("k")
-            await eventually(lambda: heard(nodes, "n1", "n2") == 1, "the peer is heard")
+            await eventually(lambda: received_count(nodes, "n1", "n2") == 1, "the peer is heard")
 
     asyncio.run(run())
 
@@ -319,7 +319,7 @@ async def set_faults(client: Client, *faults: event_pb2.LinkFault) -> None:
 
 
 @pytest.mark.parametrize("inbound", [False, True])
-def test_a_cut_drops_one_direction_and_counts_until_it_is_healed(
+def test_one_way_partition_drops_and_counts_messages_until_healed(
     tmp_path: Path, inbound: bool
 ) -> None:
     async def run() -> None:
@@ -330,7 +330,9 @@ def test_a_cut_drops_one_direction_and_counts_until_it_is_healed(
                 await n1.put(f"a{number}")
                 await n2.put(f"b{number}")
             open_way = ("n1", "n2") if inbound else ("n2", "n1")
-            await eventually(lambda: heard(nodes, open_way[1], open_way[0]) == 10, "open way")
+            await eventually(
+                lambda: received_count(nodes, open_way[1], open_way[0]) == 10, "open way"
+            )
 
             async def dropped() -> tuple[int, int]:
                 (link,) = (await n1.status()).host.links
@@ -339,19 +341,19 @@ def test_a_cut_drops_one_direction_and_counts_until_it_is_healed(
             async def all_dropped() -> bool:
                 return await dropped() == ((0, 10) if inbound else (10, 0))
 
-            await eventually(all_dropped, "the other way is cut")
-            assert heard(nodes, open_way[0], open_way[1]) == 0
+            await eventually(all_dropped, "the other direction is partitioned")
+            assert received_count(nodes, open_way[0], open_way[1]) == 0
             await set_faults(n1)
             await n1.put("after")
             await n2.put("after")
-            await eventually(lambda: heard(nodes, open_way[0], open_way[1]) == 1, "healed")
+            await eventually(lambda: received_count(nodes, open_way[0], open_way[1]) == 1, "healed")
             assert sum(await dropped()) == 10
 
     asyncio.run(run())
 
 
 def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
-    """A slow link is not a narrow one: one behind the other they would take minutes."""
+    """Latency does not limit bandwidth: sequential delays would take minutes."""
 
     async def run() -> None:
         async with asyncio.timeout(60), nodes_in_process(tmp_path, 2) as nodes:
@@ -366,8 +368,8 @@ def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
                 way = ("n1", "n2") if fault.inbound else ("n2", "n1")
                 for number in range(200):
                     await sender.put(f"k{number}")
-                assert heard(nodes, *way) < 200
-                await eventually(lambda way=way: heard(nodes, *way) == 200, "all arrive")
+                assert received_count(nodes, *way) < 200
+                await eventually(lambda way=way: received_count(nodes, *way) == 200, "all arrive")
             (link,) = (await n1.status()).host.links
             assert link.delayed == 400
             assert link.outbound_dropped == link.inbound_dropped == 0
@@ -375,8 +377,8 @@ def test_delayed_messages_have_their_own_due_times(tmp_path: Path) -> None:
     asyncio.run(run())
 
 
-def test_loss_drops_about_its_share_and_the_same_messages_for_the_same_seed() -> None:
-    def verdicts(seed: int) -> list[tuple[int, ...]]:
+def test_loss_rate_is_as_configured_and_deterministic_per_seed() -> None:
+    def sample_delays(seed: int) -> list[tuple[int, ...]]:
         gate = Gate(Random(seed))
         gate.fault = Fault(loss=0.3, delay_ns=5, jitter_ns=10)
         made = [gate.delays_ns(1, 0) for _ in range(2000)]
@@ -384,18 +386,18 @@ def test_loss_drops_about_its_share_and_the_same_messages_for_the_same_seed() ->
         assert gate.delayed == 2000 - gate.dropped
         return made
 
-    made = verdicts(1)
+    made = sample_delays(1)
     assert 500 < made.count(()) < 700
-    assert {each for (each,) in filter(None, made)} == set(range(5, 16))
-    assert made == verdicts(1) != verdicts(2)
+    assert {delays for (delays,) in filter(None, made)} == set(range(5, 16))
+    assert made == sample_delays(1) != sample_delays(2)
 
 
-def test_copies_and_messages_held_back_come_within_the_hold() -> None:
+def test_duplicated_and_reordered_messages_arrive_within_the_hold_time() -> None:
     gate = Gate(Random(3))
     gate.fault = Fault(duplicate=0.25, reorder=0.25, hold_ns=100)
     made = [gate.delays_ns(1, 0) for _ in range(2000)]
-    twice = [each for each in made if len(each) == 2]
-    late = [each for each in made if each[0] > 0]
+    twice = [delays for delays in made if len(delays) == 2]
+    late = [delays for delays in made if delays[0] > 0]
     assert gate.duplicated == len(twice)
     assert 400 < len(twice) < 600
     assert 400 < gate.reordered < 600
@@ -404,7 +406,7 @@ def test_copies_and_messages_held_back_come_within_the_hold() -> None:
     assert gate.delayed == gate.dropped == 0
 
 
-def test_a_narrow_link_sends_one_message_after_the_other_and_its_queue_is_bounded() -> None:
+def test_throttled_link_sends_sequentially_with_a_bounded_backlog() -> None:
     gate = Gate(Random(1))
     gate.fault = Fault(bytes_per_s=1000)
     assert gate.delays_ns(500, 0) == (500_000_000,)
@@ -443,8 +445,8 @@ def test_faults_of_one_direction_add_up() -> None:
     ]
 
 
-def test_a_cut_takes_what_waits_for_the_next_frame_too() -> None:
-    async def story(peer: Peer, link: Link) -> None:
+def test_partition_also_drops_queued_messages() -> None:
+    async def scenario(peer: FakePeer, link: Link) -> None:
         link.send(b"on its way")
         await eventually(lambda: len(peer.frames) == 1, "the first frame")
         link.send(b"waiting")
@@ -458,32 +460,32 @@ def test_a_cut_takes_what_waits_for_the_next_frame_too() -> None:
         await eventually(lambda: len(peer.frames) == 2, "the second frame")
         assert list(peer.frames[1].messages) == [b"healed"]
 
-    with_peer(story)
+    with_peer(scenario)
 
 
-def test_a_restarted_peer_is_reached_again_without_help(tmp_path: Path) -> None:
+def test_link_reconnects_to_a_restarted_peer(tmp_path: Path) -> None:
     async def run() -> None:
-        with held_ports(2) as ports:
-            made = configs(tmp_path, ports)
+        with reserve_ports(2) as ports:
+            made = make_configs(tmp_path, ports)
             n1 = HostProcess(made["n1"])
             await n1.start()
             client = Client(made["n1"].address)
             heard_by: list[int] = []
-            for life in range(3):
+            for lifetime in range(3):
                 n2 = HostProcess(made["n2"])
                 await n2.start()
 
-                async def reached(n2: HostProcess = n2, life: int = life) -> bool:
+                async def reached(n2: HostProcess = n2, lifetime: int = lifetime) -> bool:
                     # Messages to a peer that is down are dropped, so keep sending.
-                    await client.put(f"life {life}")
+                    await client.put(f"lifetime {lifetime}")
                     return n2.node.core.status().counters["heard_n1"] > 0
 
-                await eventually(reached, f"life {life}")
+                await eventually(reached, f"lifetime {lifetime}")
                 heard_by.append(n2.node.core.status().counters["heard_n1"])
                 await n2.stop("test")
             assert all(heard_by)
             (link,) = (await client.status()).host.links
-            # A frame that a dying peer took and did not answer counts as dropped.
+            # A frame that a stopping peer received but did not acknowledge counts as dropped.
             assert link.messages_sent + link.queue_dropped >= sum(heard_by)
             await client.channel.close()
             await n1.stop("test")
@@ -493,8 +495,8 @@ def test_a_restarted_peer_is_reached_again_without_help(tmp_path: Path) -> None:
 
 def test_a_wrong_secret_keeps_a_peer_out(tmp_path: Path) -> None:
     async def run() -> None:
-        with held_ports(2) as ports:
-            made = configs(tmp_path, ports)
+        with reserve_ports(2) as ports:
+            made = make_configs(tmp_path, ports)
             n1 = HostProcess(made["n1"])
             n2 = HostProcess(replace(made["n2"], secret="another"))
             await n1.start()
@@ -506,7 +508,7 @@ def test_a_wrong_secret_keeps_a_peer_out(tmp_path: Path) -> None:
                 (link,) = (await client.status()).host.links
                 return link.queue_dropped > 3
 
-            await eventually(dropped, "n2 takes nothing")
+            await eventually(dropped, "n2 rejects all messages")
             assert not n2.node.core.status().counters
             await client.channel.close()
             await n1.stop("test")
@@ -516,7 +518,7 @@ def test_a_wrong_secret_keeps_a_peer_out(tmp_path: Path) -> None:
 
 
 def test_a_frame_for_a_connection_that_has_just_ended_is_dropped() -> None:
-    """It may be due before the link has heard of the end; uvloop raised then."""
+    """A frame may be due before the link notices the close, and uvloop would raise."""
 
     async def run() -> bytes:
         near, far = socket.socketpair()

@@ -1,4 +1,4 @@
-"""The stream for load: every operation is answered, many at a time, and nobody is flooded."""
+"""The Pipeline stream: every operation is answered, in batches, with backpressure."""
 
 import time
 from pathlib import Path
@@ -14,10 +14,10 @@ def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr(
-        "replication.node.admission.WAIT_NS_MAX", 10**12
-    )  # for a thousand in one turn
+        "replication.node.admission.QUEUE_DELAY_NS_MAX", 10**12
+    )  # admit a thousand operations in one turn
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
         count = 1000
         await stream.write(operations([client.put_request(f"k{n}") for n in range(count)]))
@@ -25,19 +25,19 @@ def test_pipeline_answers_every_operation_and_coalesces_what_completes_together(
         sizes, numbers = [], []
         while (response := await stream.read()) is not grpc.aio.EOF:
             sizes.append(len(response.results))
-            assert all(each.WhichOneof("result") == "put" for each in response.results)
-            numbers += [each.number for each in response.results]
+            assert all(result.WhichOneof("result") == "put" for result in response.results)
+            numbers += [result.number for result in response.results]
         assert sorted(numbers) == list(range(1, count + 1))
-        # One turn took all, one sync covered all, so one response carries all.
+        # All operations share one turn and one sync, and so one response.
         assert len(sizes) == 1
         host = (await client.status()).host
         assert (host.persists, host.syncs) == (count, 1)
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
         request = operations([client.put_request("k" * 2048), client.put_request("stuck-1")])
         request.operations[1].timeout_ms = 50
@@ -47,17 +47,17 @@ def test_pipeline_reports_each_kind_of_failure_by_its_class(tmp_path: Path) -> N
         await stream.done_writing()
         results = {}
         while (response := await stream.read()) is not grpc.aio.EOF:
-            results.update({each.number: each for each in response.results})
-        reasons = {number: each.failure.reason for number, each in results.items()}
+            results.update({result.number: result for result in response.results})
+        reasons = {number: result.failure.reason for number, result in results.items()}
         assert reasons == {1: "InvalidRequest", 2: "QuorumTimeout", 3: "InvalidRequest", 4: ""}
         assert dict(results[2].failure.metadata) == {"got": "1", "needed": "2"}
         assert results[4].HasField("get")
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
         request = operations([client.put_request("k"), client.put_request("k")])
         request.operations[0].timeout_ms = 60_000
@@ -67,20 +67,20 @@ def test_time_in_buffers_counts_as_waiting_and_against_the_timeout(tmp_path: Pat
         await stream.done_writing()
         failures = {}
         while (response := await stream.read()) is not grpc.aio.EOF:
-            failures.update({each.number: each.failure for each in response.results})
-        assert {each.reason for each in failures.values()} == {"Overloaded"}
+            failures.update({result.number: result.failure for result in response.results})
+        assert {failure.reason for failure in failures.values()} == {"Overloaded"}
         assert "the node is behind" in failures[1].message
         assert "the deadline passed" in failures[2].message
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
-def test_a_pipeline_that_nobody_reads_is_not_read_from_either(
+def test_pipeline_applies_backpressure_to_a_client_that_does_not_read(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("replication.host.services.UNANSWERED_MAX", 10)
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
         stream = client.storage.Pipeline()
         for frame in range(8):
@@ -89,7 +89,7 @@ def test_a_pipeline_that_nobody_reads_is_not_read_from_either(
                 operation.timeout_ms = 300
             await stream.write(request)
         await stream.done_writing()
-        # The third frame is read when there are fewer than ten, and then nothing is.
+        # The third frame is read only once fewer than ten operations are unanswered.
         await eventually(lambda: node.in_flight == 10, "two frames are in flight")
         answered, most = 0, 0
         while (response := await stream.read()) is not grpc.aio.EOF:
@@ -98,4 +98,4 @@ def test_a_pipeline_that_nobody_reads_is_not_read_from_either(
         assert answered == 40
         assert most <= 10
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)

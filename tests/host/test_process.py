@@ -1,4 +1,4 @@
-"""Node processes as a launcher sees them: start, signals, crashes, restarts, its own death."""
+"""Node processes as a launcher sees them: start-up, signals, crashes, restarts, launcher death."""
 
 import asyncio
 import json
@@ -26,11 +26,11 @@ from tests.support.harness.host_cluster import (
     ROOT,
     Client,
     Spawned,
-    configs,
     eventually,
-    held_ports,
+    make_configs,
     operations,
     release,
+    reserve_ports,
     spawn,
     spawned,
 )
@@ -38,7 +38,7 @@ from tests.support.harness.host_cluster import (
 pytestmark = pytest.mark.processes
 
 
-def puts(node: Spawned, *keys: str) -> None:
+def put_keys(node: Spawned, *keys: str) -> None:
     """Store the keys, one after the other."""
 
     async def run() -> None:
@@ -50,7 +50,7 @@ def puts(node: Spawned, *keys: str) -> None:
     asyncio.run(run())
 
 
-def gets(node: Spawned, *keys: str) -> list[bytes | None]:
+def get_values(node: Spawned, *keys: str) -> list[bytes | None]:
     async def run() -> list[bytes | None]:
         client = Client(node.config.address)
         values = [await client.get(key) for key in keys]
@@ -74,9 +74,9 @@ async def end_with_open_stream(node: Spawned) -> tuple[int, float]:
     return ended
 
 
-def test_sigterm_ends_a_node_cleanly_streams_open_or_not(tmp_path: Path) -> None:
+def test_sigterm_stops_a_node_cleanly_with_or_without_open_streams(tmp_path: Path) -> None:
     with spawned(tmp_path, 2) as nodes:
-        puts(nodes[0], "k")
+        put_keys(nodes[0], "k")
         ends = [asyncio.run(end_with_open_stream(nodes[0])), nodes[1].end(signal.SIGTERM)]
         for node, (code, _) in zip(nodes, ends, strict=True):
             assert code == 0, node.log_text()
@@ -85,13 +85,13 @@ def test_sigterm_ends_a_node_cleanly_streams_open_or_not(tmp_path: Path) -> None
 
 
 @pytest.mark.timing
-def test_no_stream_keeps_a_node_from_ending(tmp_path: Path) -> None:
+def test_open_stream_does_not_delay_shutdown(tmp_path: Path) -> None:
     with spawned(tmp_path, 1) as (node,):
         _, seconds = asyncio.run(end_with_open_stream(node))
         assert seconds < 0.5
 
 
-def test_operations_in_flight_are_answered_before_the_end(tmp_path: Path) -> None:
+def test_operations_in_flight_are_answered_before_shutdown(tmp_path: Path) -> None:
     with spawned(tmp_path, 1) as (node,):
 
         async def run() -> list[str]:
@@ -104,7 +104,7 @@ def test_operations_in_flight_are_answered_before_the_end(tmp_path: Path) -> Non
             node.popen.send_signal(signal.SIGTERM)
             second = await stream.read()
             await client.channel.close()
-            return [each.failure.reason for each in (*first.results, *second.results)]
+            return [result.failure.reason for result in (*first.results, *second.results)]
 
         assert asyncio.run(run()) == ["", "QuorumTimeout"]
         assert node.popen.wait(5) == 0
@@ -112,84 +112,86 @@ def test_operations_in_flight_are_answered_before_the_end(tmp_path: Path) -> Non
 
 def test_kill_9_loses_nothing_that_was_acknowledged(tmp_path: Path) -> None:
     keys = [f"k{number}" for number in range(20)]
-    with held_ports(1) as ports:
-        (config,) = configs(tmp_path, ports).values()
-        for life in range(3):
+    with reserve_ports(1) as ports:
+        (config,) = make_configs(tmp_path, ports).values()
+        for lifetime in range(3):
             node = spawn(config)
             node.wait_ready()
-            assert gets(node, *keys[: 5 * life]) == [key.encode() for key in keys[: 5 * life]]
-            puts(node, *keys[5 * life : 5 * life + 5])
+            assert get_values(node, *keys[: 5 * lifetime]) == [
+                key.encode() for key in keys[: 5 * lifetime]
+            ]
+            put_keys(node, *keys[5 * lifetime : 5 * lifetime + 5])
             assert node.end(signal.SIGKILL)[0] == -signal.SIGKILL
             release(node)
         lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
         starts = [json.loads(line) for line in lines if "node_started" in line]
-        assert [each["recovered_records"] for each in starts] == [0, 5, 10]
-        assert [each["torn_bytes"] for each in starts] == [0, 0, 0]
+        assert [event["recovered_records"] for event in starts] == [0, 5, 10]
+        assert [event["torn_bytes"] for event in starts] == [0, 0, 0]
         times = [json.loads(line)["t"] for line in lines]
         assert times == sorted(times)
 
 
-def test_a_torn_tail_is_cut_and_told(tmp_path: Path) -> None:
-    with held_ports(1) as ports:
-        (config,) = configs(tmp_path, ports).values()
+def test_torn_tail_is_truncated_and_reported(tmp_path: Path) -> None:
+    with reserve_ports(1) as ports:
+        (config,) = make_configs(tmp_path, ports).values()
         for _ in range(2):
             node = spawn(config)
             node.wait_ready()
-            puts(node, "k")
+            put_keys(node, "k")
             node.end(signal.SIGKILL)
             release(node)
             with (tmp_path / "n1" / "store.log").open("ab") as stream:
                 stream.write(b"garbage")
         lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
         events = [json.loads(line) for line in lines]
-        starts = [each for each in events if each["event"] == "node_started"]
-        assert [each["torn_bytes"] for each in starts] == [0, len(b"garbage")]
-        assert [each["recovered_records"] for each in starts] == [0, 1]
+        starts = [event for event in events if event["event"] == "node_started"]
+        assert [event["torn_bytes"] for event in starts] == [0, len(b"garbage")]
+        assert [event["recovered_records"] for event in starts] == [0, 1]
 
 
 def test_a_corrupt_store_stops_the_node_with_data_loss_in_its_log(tmp_path: Path) -> None:
-    with held_ports(1) as ports:
-        (config,) = configs(tmp_path, ports).values()
+    with reserve_ports(1) as ports:
+        (config,) = make_configs(tmp_path, ports).values()
         node = spawn(config)
         node.wait_ready()
-        puts(node, "a", "b", "c")
+        put_keys(node, "a", "b", "c")
         node.end(signal.SIGKILL)
         release(node)
         store = tmp_path / "n1" / "store.log"
         data = bytearray(store.read_bytes())
         data[40] ^= 1
         store.write_bytes(data)
-        again = spawn(config)
-        assert again.popen.wait(10) == EXIT_DATA_LOSS
-        assert "DATA_LOSS" in again.log_text()
-        assert "store.log" in again.log_text()
-        release(again)
+        restarted = spawn(config)
+        assert restarted.popen.wait(10) == EXIT_DATA_LOSS
+        assert "DATA_LOSS" in restarted.log_text()
+        assert "store.log" in restarted.log_text()
+        release(restarted)
 
 
 @pytest.mark.parametrize(
-    ("key", "words"),
-    [("bug-1", "the core does not like bug-1"), ("twice-1", "was answered before")],
+    ("key", "expected_log"),
+    [("bug-1", "injected bug for bug-1"), ("twice-1", "was answered twice")],
 )
 def test_a_bug_in_the_core_stops_the_node_with_a_traceback(
-    tmp_path: Path, key: str, words: str
+    tmp_path: Path, key: str, expected_log: str
 ) -> None:
     with spawned(tmp_path, 1) as (node,):
         try:
-            puts(node, key)
+            put_keys(node, key)
         except grpc.aio.AioRpcError:
-            assert key == "bug-1", "of two answers the first is a good one"
+            assert key == "bug-1", "the first of two replies is valid"
         assert node.popen.wait(10) == EXIT_BUG
         assert "Traceback" in node.log_text()
-        assert words in node.log_text()
+        assert expected_log in node.log_text()
         assert event_names(node)[-1] == "node_stopping"
 
 
 LAUNCHER = """
 import sys
 from pathlib import Path
-from tests.support.harness.host_cluster import configs, held_ports, spawn
-with held_ports(1) as ports:
-    (config,) = configs(Path(sys.argv[1]), ports).values()
+from tests.support.harness.host_cluster import make_configs, reserve_ports, spawn
+with reserve_ports(1) as ports:
+    (config,) = make_configs(Path(sys.argv[1]), ports).values()
     node = spawn(config)
     node.wait_ready()
     print(node.popen.pid, flush=True)
@@ -216,21 +218,21 @@ def test_a_node_dies_with_its_launcher_even_when_it_is_stopped(
         os.kill(node, signal.SIGSTOP)
     launcher.kill()
     launcher.wait(10)
-    asyncio.run(eventually(lambda: not _alive(node), "the node outlived its launcher"))
+    asyncio.run(eventually(lambda: not _is_alive(node), "the node outlived its launcher"))
     launcher.stdin.close()
     launcher.stdout.close()
 
 
-def _alive(pid: int) -> bool:
+def _is_alive(pid: int) -> bool:
     try:
-        # Somebody else has to reap it: a zombie is dead.
+        # Another process has to reap it, so a zombie counts as dead.
         return Path(f"/proc/{pid}/stat").read_text().rpartition(")")[2].split()[0] != "Z"
     except (FileNotFoundError, ProcessLookupError):
         return False
 
 
-def test_the_end_of_stdin_ends_a_node_cleanly(tmp_path: Path) -> None:
-    """Where the kernel does not tell of the launcher's death, the pipe does."""
+def test_closing_stdin_stops_a_node_cleanly(tmp_path: Path) -> None:
+    """The pipe detects the launcher's death on systems without PR_SET_PDEATHSIG."""
     with spawned(tmp_path, 1) as (node,):
         assert node.popen.stdin is not None
         node.popen.stdin.close()
@@ -239,29 +241,29 @@ def test_the_end_of_stdin_ends_a_node_cleanly(tmp_path: Path) -> None:
 
 
 def test_connections_are_refused_while_the_launcher_alone_holds_the_port(tmp_path: Path) -> None:
-    with held_ports(1) as ports, socket.socket() as probe:
+    with reserve_ports(1) as ports, socket.socket() as probe:
         assert all(probe.connect_ex(("127.0.0.1", port)) != 0 for port in ports)
 
 
 @pytest.mark.parametrize("same", ["address", "addresses"])
 def test_an_address_that_another_process_serves_is_refused(tmp_path: Path, same: str) -> None:
     """SO_REUSEPORT alone would let two nodes share it, each getting half of the calls."""
-    with spawned(tmp_path, 1) as (node,), held_ports(1) as ports:
+    with spawned(tmp_path, 1) as (node,), reserve_ports(1) as ports:
         (tmp_path / "other").mkdir()
-        (other,) = configs(tmp_path / "other", ports).values()
-        thief = spawn(replace(other, **{same: getattr(node.config, same)}))
-        assert thief.popen.wait(10) == EXIT_CONFIG
-        assert "another process listens" in thief.log_text()
-        release(thief)
+        (other,) = make_configs(tmp_path / "other", ports).values()
+        second = spawn(replace(other, **{same: getattr(node.config, same)}))
+        assert second.popen.wait(10) == EXIT_CONFIG
+        assert "another process is listening" in second.log_text()
+        release(second)
 
 
 def test_a_folder_that_another_node_uses_is_refused(tmp_path: Path) -> None:
-    with spawned(tmp_path, 1), held_ports(1) as ports:
-        (config,) = configs(tmp_path, ports).values()
-        thief = spawn(config)
-        assert thief.popen.wait(10) == EXIT_CONFIG
-        assert "in use by another process" in thief.log_text()
-        release(thief)
+    with spawned(tmp_path, 1), reserve_ports(1) as ports:
+        (config,) = make_configs(tmp_path, ports).values()
+        second = spawn(config)
+        assert second.popen.wait(10) == EXIT_CONFIG
+        assert "in use by another process" in second.log_text()
+        release(second)
 
 
 IMPORTS = """
@@ -297,7 +299,7 @@ def test_a_node_imports_nothing_heavy(backend: str) -> None:
     assert not imported & FORBIDDEN
 
 
-def test_a_configuration_survives_the_file_and_bad_ones_name_every_problem(tmp_path: Path) -> None:
+def test_configuration_round_trips_and_an_invalid_one_reports_every_problem(tmp_path: Path) -> None:
     config = NodeConfig(
         node="n1",
         address="0.0.0.0:3001",
@@ -325,18 +327,18 @@ def test_a_configuration_survives_the_file_and_bad_ones_name_every_problem(tmp_p
 
 
 @pytest.mark.parametrize(
-    ("settings", "words"),
+    ("settings", "expected_log"),
     [
         ({"tell_peers": "yes"}, "settings.tell_peers: 'yes' is of type str, expected bool"),
         ({"speed": 9}, "settings.speed is not a setting of echo"),
     ],
 )
-def test_settings_that_do_not_fit_the_backend_are_told_in_the_log(
-    tmp_path: Path, settings: dict[str, object], words: str
+def test_invalid_backend_settings_are_logged(
+    tmp_path: Path, settings: dict[str, object], expected_log: str
 ) -> None:
-    with held_ports(1) as ports:
-        (config,) = configs(tmp_path, ports, settings=settings).values()
+    with reserve_ports(1) as ports:
+        (config,) = make_configs(tmp_path, ports, settings=settings).values()
         node = spawn(config)
         assert node.popen.wait(10) == EXIT_CONFIG
-        assert words in node.log_text()
+        assert expected_log in node.log_text()
         release(node)

@@ -1,4 +1,4 @@
-"""What a node answers on the wire: operations, errors, the secret, health, reflection, status."""
+"""The gRPC services of a node: operations, errors, authentication, health, reflection, status."""
 
 import asyncio
 import json
@@ -25,17 +25,17 @@ from tests.support.harness.host_cluster import (
     KNOWS_SECRET,
     Client,
     Nodes,
-    configs,
     eventually,
-    held_ports,
+    make_configs,
     nodes_in_process,
     on_one_node,
     operations,
+    reserve_ports,
 )
 
 
-async def refusal(call: Awaitable[Any]) -> tuple[grpc.StatusCode, error_details_pb2.ErrorInfo]:
-    """Return how a unary call was refused: its status and its ErrorInfo."""
+async def call_error(call: Awaitable[Any]) -> tuple[grpc.StatusCode, error_details_pb2.ErrorInfo]:
+    """Return the status code and the ErrorInfo of a failing unary call."""
     with pytest.raises(grpc.aio.AioRpcError) as caught:
         await call
     status = rpc_status.from_call(caught.value)
@@ -45,8 +45,8 @@ async def refusal(call: Awaitable[Any]) -> tuple[grpc.StatusCode, error_details_
     return caught.value.code(), info
 
 
-def test_what_was_put_is_got(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+def test_get_returns_the_value_that_was_put(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         assert await client.get("k") is None
         response = await client.put("k", b"v")
         assert response.served.node == "n1"
@@ -54,11 +54,11 @@ def test_what_was_put_is_got(tmp_path: Path) -> None:
         await client.put("large", bytes(1024 * 1024))
         assert len(await client.get("large") or b"") == 1024 * 1024
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_bad_requests_are_invalid_arguments_and_say_why(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         without_id = storage_pb2.PutRequest(key="k")
         bad = {
             "2048 bytes": client.put("k" * 2048),
@@ -69,37 +69,37 @@ def test_bad_requests_are_invalid_arguments_and_say_why(tmp_path: Path) -> None:
             ),
             "99": client.storage.Get(storage_pb2.GetRequest(key="k", consistency=99)),
         }
-        for words, call in bad.items():
-            with pytest.raises(grpc.aio.AioRpcError, match=words) as caught:
+        for expected_text, call in bad.items():
+            with pytest.raises(grpc.aio.AioRpcError, match=expected_text) as caught:
                 await call
             assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
             status = rpc_status.from_call(caught.value)
             info = error_details_pb2.ErrorInfo()
             assert status.details[0].Unpack(info)
             assert (info.reason, info.domain) == ("InvalidRequest", "replication")
-            assert len(status.details) == 1, "trying the same again is of no use"
+            assert len(status.details) == 1, "no RetryInfo: a retry would fail too"
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
-def test_an_error_of_the_core_carries_its_fields_before_the_deadline_strikes(
+def test_core_error_arrives_with_its_metadata_before_the_deadline(
     tmp_path: Path,
 ) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
-        code, info = await refusal(client.put("stuck-1", deadline_s=1.0))
+    async def scenario(nodes: Nodes, client: Client) -> None:
+        code, info = await call_error(client.put("stuck-1", deadline_s=1.0))
         assert code is grpc.StatusCode.DEADLINE_EXCEEDED
         assert info.reason == "QuorumTimeout"
         assert dict(info.metadata) == {"got": "1", "needed": "2"}
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
-def test_operations_beyond_the_bound_are_refused_as_overloaded_and_the_rest_goes_on(
+def test_operations_beyond_the_limit_are_rejected_as_overloaded(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("replication.host.node.REQUESTS_MAX", 3)
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         stuck = [asyncio.ensure_future(client.put(f"stuck-{n}", deadline_s=1.0)) for n in range(3)]
         node = nodes.processes["n1"].node
         await eventually(lambda: node.in_flight == 3, "all are in flight")
@@ -113,18 +113,18 @@ def test_operations_beyond_the_bound_are_refused_as_overloaded_and_the_rest_goes
         assert info.reason == "Overloaded"
         assert retry.retry_delay.ToMilliseconds() == 50
         assert (await client.status()).host.inbox_refused == 1
-        for each in stuck:
+        for call in stuck:
             with pytest.raises(grpc.aio.AioRpcError, match="answered in time"):
-                await each
+                await call
         await client.put("k")
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_calls_that_wait_share_turns_and_syncs(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """grpc.aio by itself hands in one after the other."""
+    """Without prefetching, grpc.aio delivers calls one at a time."""
 
     async def syncs_of_many_puts() -> int:
         async with asyncio.timeout(60), nodes_in_process(tmp_path, 1) as nodes:
@@ -134,15 +134,15 @@ def test_calls_that_wait_share_turns_and_syncs(
             return node.disk.syncs
 
     monkeypatch.setattr(
-        "replication.node.admission.WAIT_NS_MAX", 60 * 10**9
-    )  # a busy machine refuses
+        "replication.node.admission.QUEUE_DELAY_NS_MAX", 60 * 10**9
+    )  # or a busy machine would shed load
     together = asyncio.run(syncs_of_many_puts())
-    monkeypatch.setattr("replication.host.server.CALLS", 1)
+    monkeypatch.setattr("replication.host.server.PREFETCHED_CALLS", 1)
     assert together < asyncio.run(syncs_of_many_puts()) / 2
 
 
-def test_control_demands_the_secret_and_storage_does_not(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+def test_control_service_requires_the_secret_and_storage_does_not(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         wrong = grpc.aio.Metadata((SECRET_METADATA, "a guess"))
         for metadata in (None, wrong):
             for call in (
@@ -161,11 +161,11 @@ def test_control_demands_the_secret_and_storage_does_not(tmp_path: Path) -> None
         assert (await client.status()).status.backend == "echo"
         await client.put("k")
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_a_command_reaches_the_core_and_an_empty_one_does_not(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         transfer = control_pb2.TransferLeadership(to="n1")
         command = control_pb2.CommandRequest(transfer_leadership=transfer)
         response = await client.control.Command(command, metadata=KNOWS_SECRET)
@@ -174,24 +174,24 @@ def test_a_command_reaches_the_core_and_an_empty_one_does_not(tmp_path: Path) ->
             await client.control.Command(control_pb2.CommandRequest(), metadata=KNOWS_SECRET)
         assert caught.value.code() is grpc.StatusCode.INVALID_ARGUMENT
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
-def test_nobody_joins_whom_the_nodes_cannot_reach(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+def test_unknown_node_cannot_join(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         for name in ("n9", ""):
             add = control_pb2.CommandRequest(add_member=control_pb2.AddMember(node=name))
-            code, info = await refusal(client.control.Command(add, metadata=KNOWS_SECRET))
+            code, info = await call_error(client.control.Command(add, metadata=KNOWS_SECRET))
             assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
-        # A node whose log holds such a member already goes on without it.
+        # A node whose log already lists such a member drops messages to it.
         nodes.processes["n1"].node.perform([Send("n9", storage_pb2.PutRequest())])
         await client.put("k")
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_health_and_reflection_answer(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         health: Any = health_pb2_grpc.HealthStub(client.channel)
         for service in ("", "replication.v1.StorageService"):
             request = health_pb2.HealthCheckRequest(service=service)
@@ -201,7 +201,7 @@ def test_health_and_reflection_answer(tmp_path: Path) -> None:
         stream = reflection.ServerReflectionInfo()
         await stream.write(reflection_pb2.ServerReflectionRequest(list_services=""))
         answer = await stream.read()
-        names = {each.name for each in answer.list_services_response.service}
+        names = {service.name for service in answer.list_services_response.service}
         assert {"replication.v1.StorageService", "grpc.health.v1.Health"} <= names
         symbol = "replication.v1.StorageService"
         await stream.write(reflection_pb2.ServerReflectionRequest(file_containing_symbol=symbol))
@@ -210,11 +210,11 @@ def test_health_and_reflection_answer(tmp_path: Path) -> None:
         await stream.done_writing()
         assert await stream.read() is grpc.aio.EOF
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
-def test_health_of_storage_follows_what_the_core_says(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+def test_storage_health_follows_the_core_status(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
         core: Any = node.core
         health: Any = health_pb2_grpc.HealthStub(client.channel)
@@ -229,13 +229,13 @@ def test_health_of_storage_follows_what_the_core_says(tmp_path: Path) -> None:
         whole = await health.Check(health_pb2.HealthCheckRequest())
         assert whole.status == health_pb2.HealthCheckResponse.SERVING
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_a_client_that_goes_away_does_not_disturb_the_node(
     tmp_path: Path, caplog: pytest.LogCaptureFixture
 ) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
         stream = client.storage.Pipeline()
         request = operations([client.put_request("stuck-1")])
@@ -248,12 +248,12 @@ def test_a_client_that_goes_away_does_not_disturb_the_node(
         await eventually(lambda: node.in_flight == 0, "the core answered both all the same")
         await client.put("k")
 
-    on_one_node(tmp_path, story)
-    assert [each for each in caplog.records if each.levelno >= logging.WARNING] == []
+    on_one_node(tmp_path, scenario)
+    assert [record for record in caplog.records if record.levelno >= logging.WARNING] == []
 
 
-def test_events_are_in_the_file_each_change_of_faults_once(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+def test_event_file_records_each_fault_change_once(tmp_path: Path) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         fault = event_pb2.LinkFault(peer="client-7", loss=1)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
         for _ in range(2):
@@ -263,29 +263,29 @@ def test_events_are_in_the_file_each_change_of_faults_once(tmp_path: Path) -> No
         )
 
     before_ns = time.monotonic_ns()
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
     lines = (tmp_path / "n1" / "events.jsonl").read_text().splitlines()
     events = [json.loads(line) for line in lines]
-    assert [each["event"] for each in events] == [
+    assert [event["event"] for event in events] == [
         *("node_started", "role_changed"),
         *("link_faults_changed", "link_faults_changed", "node_stopping"),
     ]
-    assert {each["node"] for each in events} == {"n1"}
-    times = [before_ns, *(each["t"] for each in events), time.monotonic_ns()]
+    assert {event["node"] for event in events} == {"n1"}
+    times = [before_ns, *(event["t"] for event in events), time.monotonic_ns()]
     assert times == sorted(times)
-    assert [each["peer"] for each in events[2]["faults"]] == ["client-7"]
+    assert [event["peer"] for event in events[2]["faults"]] == ["client-7"]
     assert events[3]["faults"] == []
 
 
 def test_a_fault_out_of_range_is_refused(tmp_path: Path) -> None:
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         fault = event_pb2.LinkFault(peer="n2", loss=1.5)
         request = control_pb2.SetLinkFaultsRequest(faults=[fault])
         call = client.control.SetLinkFaults(request, metadata=KNOWS_SECRET)
-        code, info = await refusal(call)
+        code, info = await call_error(call)
         assert (code, info.reason) == (grpc.StatusCode.INVALID_ARGUMENT, "InvalidRequest")
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_contents_come_in_chunks_and_completely(
@@ -293,7 +293,7 @@ def test_contents_come_in_chunks_and_completely(
 ) -> None:
     monkeypatch.setattr("replication.host.services.CONTENTS_CHUNK_KEYS", 10)
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         stream = client.storage.Pipeline()
         await stream.write(operations([client.put_request(f"k{n:03}") for n in range(35)]))
         await stream.done_writing()
@@ -302,24 +302,24 @@ def test_contents_come_in_chunks_and_completely(
         listing = client.control.ListContents(
             control_pb2.ListContentsRequest(), metadata=KNOWS_SECRET
         )
-        chunks = [[each.key for each in response.keys] async for response in listing]
+        chunks = [[entry.key for entry in response.keys] async for response in listing]
         assert [len(chunk) for chunk in chunks] == [10, 10, 10, 5]
         assert [key for chunk in chunks for key in chunk] == [f"k{n:03}" for n in range(35)]
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
 
 
 def test_a_disk_that_fails_to_sync_stops_the_node_and_nothing_is_acknowledged(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """After a failed sync nobody knows what is on disk; trying again would hide it."""
+    """After a failed sync the disk's state is unknown, and a retry would hide that."""
 
     def broken(descriptor: int) -> None:
         raise OSError(5, "Input/output error")
 
     async def run() -> None:
-        with held_ports(1) as ports:
-            (config,) = configs(tmp_path, ports).values()
+        with reserve_ports(1) as ports:
+            (config,) = make_configs(tmp_path, ports).values()
             process = HostProcess(config)
             await process.start()
             client = Client(config.address)
@@ -336,7 +336,7 @@ def test_a_disk_that_fails_to_sync_stops_the_node_and_nothing_is_acknowledged(
 
 
 @pytest.mark.parametrize("sync", ["always", "off"])
-def test_a_store_that_is_mostly_garbage_is_rewritten_while_the_node_serves(
+def test_store_is_compacted_while_the_node_serves(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch, sync: str
 ) -> None:
     monkeypatch.setattr("replication.host.store.COMPACTION_BYTES_MIN", 50_000)
@@ -352,19 +352,19 @@ def test_a_store_that_is_mostly_garbage_is_rewritten_while_the_node_serves(
                 return bool((await client.status()).host.store_bytes < 50_000)
 
             await eventually(rewritten, "a compaction after the last large put")
-            # The new file serves a moment before the thread that wrote it has counted it.
+            # The new file is in use just before the disk thread counts the compaction.
             await eventually(lambda: node.disk.compactions > 0, "it was a compaction")
             assert await client.get("same key") == bytes(10_000)
 
     asyncio.run(run())
 
 
-def test_messages_beyond_the_bound_are_dropped_and_do_not_shut_out_operations(
+def test_messages_beyond_the_limit_are_dropped_without_blocking_operations(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     monkeypatch.setattr("replication.host.node.MESSAGES_MAX", 5)
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         node = nodes.processes["n1"].node
         for number in range(20):
             node.receive("n2", client.put_request(f"k{number}"))
@@ -372,4 +372,4 @@ def test_messages_beyond_the_bound_are_dropped_and_do_not_shut_out_operations(
         await client.put("k")
         assert node.core.status().counters["heard_n2"] == 5
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)

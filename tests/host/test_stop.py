@@ -1,4 +1,4 @@
-"""A node that is told to stop: what becomes of operations, and of its server."""
+"""Graceful shutdown of a node: its operations and its gRPC server."""
 
 import asyncio
 from pathlib import Path
@@ -17,7 +17,7 @@ from tests.support.harness.host_cluster import (
 )
 
 
-def test_a_node_ends_though_an_operation_outlasts_its_grace(
+def test_node_stops_even_if_an_operation_outlasts_the_grace_period(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     """Its server is stopped once: a second call crashed 1 of 300 processes, inside grpcio."""
@@ -25,32 +25,32 @@ def test_a_node_ends_though_an_operation_outlasts_its_grace(
     graces: list[float | None] = []
     stop = server._Server.stop
 
-    async def noted(self: Any, grace: float | None) -> None:
+    async def recording_stop(self: Any, grace: float | None) -> None:
         graces.append(grace)
         await stop(self, grace)
 
-    monkeypatch.setattr(server._Server, "stop", noted)
+    monkeypatch.setattr(server._Server, "stop", recording_stop)
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         host = nodes.processes.pop("n1")
         stuck = asyncio.create_task(client.put("stuck-1", deadline_s=PATIENCE_SECONDS))
         await eventually(lambda: host.node.in_flight, "the put is accepted")
-        await host.stop("told to")
-        with pytest.raises(grpc.aio.AioRpcError) as cut_off:
+        await host.stop("test")
+        with pytest.raises(grpc.aio.AioRpcError) as aborted:
             await stuck
-        assert cut_off.value.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED)
+        assert aborted.value.code() in (grpc.StatusCode.UNAVAILABLE, grpc.StatusCode.CANCELLED)
         assert not host.node.failed.done()
 
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)
     assert graces == [None]
 
 
-def test_a_node_that_stops_refuses_new_operations_definitely(
+def test_stopping_node_rejects_new_operations_with_a_definite_error(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """As in the simulation. The grace lasts here until the refusal has come."""
+    """As in the simulation. Here the grace period lasts until the rejection arrives."""
 
-    async def story(nodes: Nodes, client: Client) -> None:
+    async def scenario(nodes: Nodes, client: Client) -> None:
         host = nodes.processes.pop("n1")
         refusals = []
 
@@ -60,8 +60,8 @@ def test_a_node_that_stops_refuses_new_operations_definitely(
             refusals.append((refused.value.code(), refused.value.details()))
 
         monkeypatch.setattr(host.node, "drained", put_meanwhile)
-        await host.stop("told to")
+        await host.stop("test")
         assert refusals == [(grpc.StatusCode.RESOURCE_EXHAUSTED, "the node is stopping")]
 
     monkeypatch.setattr(process, "STOP_GRACE_SECONDS", PATIENCE_SECONDS)
-    on_one_node(tmp_path, story)
+    on_one_node(tmp_path, scenario)

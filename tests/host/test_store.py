@@ -1,4 +1,4 @@
-"""The node's disk: what was synced comes back, what was torn is cut, what is damaged is refused."""
+"""The store: synced writes are recovered, torn writes truncated, and corruption detected."""
 
 import asyncio
 import os
@@ -25,8 +25,8 @@ def path(tmp_path: Path) -> Path:
 
 
 @pytest.fixture
-def no_waiting(monkeypatch: pytest.MonkeyPatch) -> None:
-    """Thousands of stores are opened and nobody pulls the plug: do not wait for the disk."""
+def skip_syncs(monkeypatch: pytest.MonkeyPatch) -> None:
+    """Skip syncs: these tests open thousands of stores and never lose power."""
     monkeypatch.setattr(os, "fsync", lambda descriptor: None)
     monkeypatch.setattr(os, "fdatasync", lambda descriptor: None)
 
@@ -35,7 +35,7 @@ def contents(store: Store) -> Contents:
     return {space: list(store.scan(space)) for space in SPACES}
 
 
-def reopened(path: Path) -> Contents:
+def contents_after_reopen(path: Path) -> Contents:
     store = Store(path)
     try:
         return contents(store)
@@ -56,11 +56,11 @@ def test_synced_batches_are_read_back_in_order_of_key(path: Path) -> None:
     assert store.get("kv", b"missing") is None
     assert store.get("nothing", b"b") is None
     store.abandon()
-    again = Store(path)
-    assert contents(again) == {"log": [(b"\0", b"x")], "kv": [(b"a", b"1"), (b"b", b"3")]}
-    assert again.recovered_records == 3
-    assert again.torn_bytes == 0
-    again.abandon()
+    recovered = Store(path)
+    assert contents(recovered) == {"log": [(b"\0", b"x")], "kv": [(b"a", b"1"), (b"b", b"3")]}
+    assert recovered.recovered_records == 3
+    assert recovered.torn_bytes == 0
+    recovered.abandon()
 
 
 def test_a_batch_that_was_not_synced_is_not_on_disk(path: Path) -> None:
@@ -71,29 +71,29 @@ def test_a_batch_that_was_not_synced_is_not_on_disk(path: Path) -> None:
     assert store.get("kv", b"b") == b"2"
     assert store.synced_bytes == synced_bytes == path.stat().st_size
     store.abandon()
-    assert reopened(path)["kv"] == [(b"a", b"1")]
+    assert contents_after_reopen(path)["kv"] == [(b"a", b"1")]
 
 
 def test_one_sync_covers_all_batches_appended_before_it(path: Path) -> None:
     store = Store(path)
-    numbers = [store.append([Put("kv", b"%d" % each, b"v")]) for each in range(100)]
+    numbers = [store.append([Put("kv", b"%d" % number, b"v")]) for number in range(100)]
     assert numbers == list(range(1, 101))
     assert store.sync() == 100
     store.abandon()
-    assert len(reopened(path)["kv"]) == 100
+    assert len(contents_after_reopen(path)["kv"]) == 100
 
 
-def test_without_syncs_the_operating_system_has_the_write_and_synced_bytes_stay(path: Path) -> None:
+def test_writes_reach_the_file_but_are_not_synced_when_sync_is_off(path: Path) -> None:
     store = Store(path, "off")
     at_start = store.synced_bytes
     commit(store, Put("kv", b"a", b"1"))
     assert store.synced_bytes == at_start
     assert store.stored_bytes == path.stat().st_size > at_start
     store.abandon()
-    assert reopened(path)["kv"] == [(b"a", b"1")]
+    assert contents_after_reopen(path)["kv"] == [(b"a", b"1")]
 
 
-def test_losing_power_leaves_what_was_synced_and_nothing_is_written_after_it(path: Path) -> None:
+def test_power_loss_keeps_only_synced_writes_and_stops_further_ones(path: Path) -> None:
     store = Store(path, "off")
     commit(store, Put("kv", b"a", b"1"))
     store.append([Put("kv", b"b", b"2")])
@@ -104,7 +104,7 @@ def test_losing_power_leaves_what_was_synced_and_nothing_is_written_after_it(pat
     store.sync()
     assert path.stat().st_size == store.synced_bytes
     store.abandon()
-    assert reopened(path)["kv"] == []
+    assert contents_after_reopen(path)["kv"] == []
 
 
 @pytest.mark.parametrize("seed", range(20))
@@ -117,7 +117,7 @@ def test_a_torn_tail_leaves_the_first_commits_whole(path: Path, seed: int) -> No
     assert lost + kept == written
     assert path.stat().st_size == store.synced_bytes + kept
     store.abandon()
-    keys = [key for key, _ in reopened(path)["kv"]]
+    keys = [key for key, _ in contents_after_reopen(path)["kv"]]
     assert keys == [bytes([number]) for number in range(len(keys))]
 
 
@@ -131,7 +131,7 @@ def test_a_full_disk_refuses_the_write_and_a_slow_one_counts_its_syncs(path: Pat
     with pytest.raises(OSError, match="No space left"):
         commit(store, Put("kv", b"c", b"3"))
     store.abandon()
-    assert reopened(path)["kv"] == [(b"a", b"1"), (b"b", b"2")]
+    assert contents_after_reopen(path)["kv"] == [(b"a", b"1"), (b"b", b"2")]
 
 
 ranges = st.tuples(st.binary(max_size=2), st.one_of(st.none(), st.binary(max_size=2)))
@@ -159,7 +159,7 @@ def model_of(batches: list[list[Write]]) -> Contents:
     return {space: sorted(pairs.items()) for space, pairs in model.items()}
 
 
-@pytest.mark.usefixtures("no_waiting")
+@pytest.mark.usefixtures("skip_syncs")
 @settings(suppress_health_check=[HealthCheck.function_scoped_fixture])
 @given(batches=st.lists(st.lists(writes, max_size=4), max_size=12), syncs=st.sets(st.integers()))
 def test_the_store_is_a_sorted_map_with_ranges(
@@ -177,7 +177,7 @@ def test_the_store_is_a_sorted_map_with_ranges(
         10 + len(key) + len(value) for pairs in contents(store).values() for key, value in pairs
     )
     store.close()
-    assert reopened(path) == model_of(batches)
+    assert contents_after_reopen(path) == model_of(batches)
 
 
 def test_erasing_a_range_sees_keys_put_out_of_order() -> None:
@@ -188,7 +188,7 @@ def test_erasing_a_range_sees_keys_put_out_of_order() -> None:
     assert list(space.scan()) == [(b"a", b"a"), (b"d", b"d")]
 
 
-def commits(path: Path, count: int) -> list[tuple[int, Contents]]:
+def write_commits(path: Path, count: int) -> list[tuple[int, Contents]]:
     """Write ``count`` commits; return the size of the file and the contents after each."""
     store = Store(path)
     states = [(store.stored_bytes, contents(store))]
@@ -205,32 +205,32 @@ def commits(path: Path, count: int) -> list[tuple[int, Contents]]:
     return states
 
 
-@pytest.mark.usefixtures("no_waiting")
-def test_a_log_cut_at_any_byte_recovers_exactly_the_whole_commits_before_it(path: Path) -> None:
-    states = commits(path, 8)
+@pytest.mark.usefixtures("skip_syncs")
+def test_log_truncated_at_any_byte_recovers_exactly_the_complete_commits(path: Path) -> None:
+    states = write_commits(path, 8)
     data = path.read_bytes()
     assert len(data) == states[-1][0]
     empty = {space: [] for space in SPACES}
     for size in range(len(data) + 1):
         path.write_bytes(data[:size])
-        if size < HEADER_BYTES:  # then there was nothing yet to remember
+        if size < HEADER_BYTES:  # the store was never fully created
             path.with_name("store.made").unlink(missing_ok=True)
         whole = [state for state in states if state[0] <= size]
         end, expected = whole[-1] if whole else (0, empty)
         store = Store(path)
         assert contents(store) == expected, f"cut at {size}"
         assert store.torn_bytes == size - end
-        # And it goes on from there: the torn bytes are gone for good.
+        # The store stays writable, and the torn bytes never come back.
         commit(store, Put("log", b"after", b"cut"))
         store.abandon()
-        assert reopened(path)["log"][0] == (b"after", b"cut")
+        assert contents_after_reopen(path)["log"][0] == (b"after", b"cut")
 
 
-@pytest.mark.usefixtures("no_waiting")
-def test_a_damaged_byte_before_another_commit_is_corruption_and_in_the_last_one_a_torn_tail(
+@pytest.mark.usefixtures("skip_syncs")
+def test_damaged_byte_is_corruption_except_in_the_last_commit(
     path: Path,
 ) -> None:
-    states = commits(path, 4)
+    states = write_commits(path, 4)
     data = path.read_bytes()
     last = states[-2][0]
     for position in range(len(data)):
@@ -238,15 +238,15 @@ def test_a_damaged_byte_before_another_commit_is_corruption_and_in_the_last_one_
         damaged[position] ^= 0x40
         path.write_bytes(damaged)
         if position >= last:
-            assert reopened(path) == states[-2][1]
+            assert contents_after_reopen(path) == states[-2][1]
         else:
             with pytest.raises(CorruptStore):
                 Store(path)
 
 
-def test_zeros_behind_the_last_commit_are_a_torn_tail(path: Path) -> None:
-    """After losing power a file may have its new size and none of the bytes."""
-    states = commits(path, 3)
+def test_zeros_after_the_last_commit_are_a_torn_tail(path: Path) -> None:
+    """After power loss a file may have its new size but not its new contents."""
+    states = write_commits(path, 3)
     with path.open("ab") as stream:
         stream.write(bytes(5000))
     store = Store(path)
@@ -261,17 +261,17 @@ def test_a_file_of_zeros_is_a_store_that_was_never_written(path: Path) -> None:
     assert store.torn_bytes == 64
     commit(store, Put("kv", b"a", b"1"))
     store.abandon()
-    assert reopened(path)["kv"] == [(b"a", b"1")]
+    assert contents_after_reopen(path)["kv"] == [(b"a", b"1")]
 
 
-def test_the_image_of_a_frame_inside_a_torn_value_is_not_taken_for_a_commit(path: Path) -> None:
-    states = commits(path, 3)
+def test_frame_embedded_in_a_torn_value_is_not_recovered_as_a_commit(path: Path) -> None:
+    states = write_commits(path, 3)
     image = path.read_bytes()
     store = Store(path)
     commit(store, Put("kv", b"evil", image + bytes(100)))
     store.abandon()
     os.truncate(path, path.stat().st_size - 50)
-    assert reopened(path) == states[-1][1]
+    assert contents_after_reopen(path) == states[-1][1]
 
 
 def test_a_foreign_file_is_refused_and_left_alone(path: Path) -> None:
@@ -289,7 +289,7 @@ def test_a_store_belongs_to_one_process_at_a_time(path: Path) -> None:
     Store(path).close()
 
 
-def overwritten(path: Path, sync_mode: str = "always") -> Store:
+def store_with_garbage(path: Path, sync_mode: str = "always") -> Store:
     """Return a store whose file is mostly garbage."""
     store = Store(path, sync_mode, compaction_bytes_min=10_000)
     for number in range(2000):
@@ -314,10 +314,8 @@ def test_compaction_is_due_when_the_file_is_large_and_mostly_garbage(path: Path)
 
 
 @pytest.mark.parametrize("sync_mode", ["always", "off"])
-def test_compaction_keeps_what_is_live_and_what_is_written_meanwhile(
-    path: Path, sync_mode: str
-) -> None:
-    store = overwritten(path, sync_mode)
+def test_compaction_keeps_live_data_and_concurrent_writes(path: Path, sync_mode: str) -> None:
+    store = store_with_garbage(path, sync_mode)
     before = store.stored_bytes
     store.append([Put("kv", b"0001", b"appended before, synced after")])
     store.begin_compaction()
@@ -334,13 +332,13 @@ def test_compaction_keeps_what_is_live_and_what_is_written_meanwhile(
     expected = contents(store)
     assert len(expected["kv"]) == 48
     store.abandon()
-    again = Store(path)
-    assert contents(again) == expected
-    assert again.get("kv", b"0001") == b"appended before, synced after"
-    assert again.get("kv", b"0002") == b"meanwhile"
-    assert again.get("kv", b"0007") == b"afterwards"
-    assert again.get("new", b"k") == b"v"
-    again.abandon()
+    recovered = Store(path)
+    assert contents(recovered) == expected
+    assert recovered.get("kv", b"0001") == b"appended before, synced after"
+    assert recovered.get("kv", b"0002") == b"meanwhile"
+    assert recovered.get("kv", b"0007") == b"afterwards"
+    assert recovered.get("new", b"k") == b"v"
+    recovered.abandon()
 
 
 def steps_until_done(store: Store) -> Iterator[None]:
@@ -357,19 +355,19 @@ def test_a_crash_at_any_step_of_compaction_loses_nothing_that_was_synced(tmp_pat
         folder = tmp_path / str(steps)
         folder.mkdir()
         path = folder / "store.log"
-        store = overwritten(path)
+        store = store_with_garbage(path)
         commit(store, Put("log", b"large", bytes(600_000)))
         expected = contents(store)
         store.begin_compaction()
-        course = steps_until_done(store)
+        compaction = steps_until_done(store)
         finished = False
         for _ in range(steps + 1):
-            finished = next(course, "end") == "end"
-        # A crash: nothing is tidied up, the half-written file stays where it is.
+            finished = next(compaction, "end") == "end"
+        # Simulate a crash: no clean-up, so the half-written file remains.
         os.close(store._fd)
         os.close(store._folder_fd)
-        assert reopened(path) == expected, f"after {steps} steps"
-        assert sorted(each.name for each in folder.iterdir()) == ["store.log", "store.made"]
+        assert contents_after_reopen(path) == expected, f"after {steps} steps"
+        assert sorted(file.name for file in folder.iterdir()) == ["store.log", "store.made"]
         if finished:
             break
         steps += 1
@@ -377,22 +375,22 @@ def test_a_crash_at_any_step_of_compaction_loses_nothing_that_was_synced(tmp_pat
 
 
 def test_closing_in_the_middle_of_a_compaction_leaves_the_old_log(path: Path) -> None:
-    store = overwritten(path)
+    store = store_with_garbage(path)
     expected = contents(store)
     store.begin_compaction()
     store.compact_step()
     store.close()
-    assert reopened(path) == expected
-    assert sorted(each.name for each in path.parent.iterdir()) == ["store.log", "store.made"]
+    assert contents_after_reopen(path) == expected
+    assert sorted(file.name for file in path.parent.iterdir()) == ["store.log", "store.made"]
 
 
 def test_a_log_that_was_deleted_or_emptied_is_noticed(path: Path) -> None:
     Store(path).close()
     path.write_bytes(b"")
-    with pytest.raises(CorruptStore, match="is empty, and this node has had data"):
+    with pytest.raises(CorruptStore, match="is empty, but this node has stored data before"):
         Store(path)
     path.unlink()
-    with pytest.raises(CorruptStore, match="is gone, and this node has had data"):
+    with pytest.raises(CorruptStore, match="is missing, but this node has stored data before"):
         Store(path)
     assert not path.exists(), "the next start must notice it too"
     path.with_name("store.made").unlink()  # a new disk
@@ -400,8 +398,8 @@ def test_a_log_that_was_deleted_or_emptied_is_noticed(path: Path) -> None:
 
 
 def test_the_disk_thread_syncs_between_the_steps_of_a_compaction(path: Path) -> None:
-    async def story() -> list[int]:
-        store = overwritten(path)
+    async def scenario() -> list[int]:
+        store = store_with_garbage(path)
         synced: asyncio.Queue[int] = asyncio.Queue()
         failures: list[BaseException] = []
         disk = DiskThread(store, asyncio.get_running_loop(), synced.put_nowait, failures.append)
@@ -417,5 +415,5 @@ def test_the_disk_thread_syncs_between_the_steps_of_a_compaction(path: Path) -> 
         assert not failures
         return appended
 
-    appended = asyncio.run(asyncio.wait_for(story(), 20))
-    assert len(reopened(path)["log"]) == len(appended)
+    appended = asyncio.run(asyncio.wait_for(scenario(), 20))
+    assert len(contents_after_reopen(path)["log"]) == len(appended)

@@ -1,4 +1,4 @@
-"""Nodes for tests of the host: in this process on one loop, or as processes of their own."""
+"""Test clusters for the host: nodes on one event loop in this process, or as subprocesses."""
 
 import asyncio
 import contextlib
@@ -28,22 +28,22 @@ from replication.v1 import (
 ROOT = Path(__file__).resolve().parents[3]
 SECRET = "the secret of the test"
 KNOWS_SECRET = grpc.aio.Metadata((SECRET_METADATA, SECRET))
-PATIENCE_SECONDS = 60.0  # only what never comes to pass takes so long
+PATIENCE_SECONDS = 60.0  # generous: only a failing test waits this long
 
 
 @contextlib.contextmanager
-def held_ports(nodes: int) -> Iterator[list[int]]:
-    """Hold two free ports a node as a launcher does: bound with SO_REUSEPORT, never listening."""
+def reserve_ports(nodes: int) -> Iterator[list[int]]:
+    """Reserve two ports per node, like a launcher: bound with SO_REUSEPORT, never listening."""
     with contextlib.ExitStack() as stack:
         sockets = [stack.enter_context(socket.socket()) for _ in range(2 * nodes)]
-        for each in sockets:
-            each.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
-            each.bind(("127.0.0.1", 0))
-        yield [each.getsockname()[1] for each in sockets]
+        for sock in sockets:
+            sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
+            sock.bind(("127.0.0.1", 0))
+        yield [sock.getsockname()[1] for sock in sockets]
 
 
-def configs(folder: Path, ports: list[int], **changes: Any) -> dict[str, NodeConfig]:
-    """Return the configurations of n1, n2 ... at ``ports``, folders made."""
+def make_configs(folder: Path, ports: list[int], **changes: Any) -> dict[str, NodeConfig]:
+    """Create the folders of n1, n2, ... and return their configurations."""
     members = {f"n{number}": f"127.0.0.1:{port}" for number, port in enumerate(ports[1::2], 1)}
     made = {}
     for name, port in zip(members, ports[::2], strict=True):
@@ -61,7 +61,7 @@ def configs(folder: Path, ports: list[int], **changes: Any) -> dict[str, NodeCon
 
 
 class Client:
-    """Stubs of one node."""
+    """The gRPC stubs of one node."""
 
     def __init__(self, address: str) -> None:
         options = (("grpc.use_local_subchannel_pool", 1),)
@@ -103,13 +103,13 @@ class Nodes:
 async def nodes_in_process(folder: Path, count: int, **changes: Any) -> AsyncIterator[Nodes]:
     """Run ``count`` nodes on this loop; none of them may have failed at the end."""
     nodes = Nodes()
-    with held_ports(count) as ports:
-        for name, config in configs(folder, ports, **changes).items():
+    with reserve_ports(count) as ports:
+        for name, config in make_configs(folder, ports, **changes).items():
             nodes.processes[name] = HostProcess(config)
             await nodes.processes[name].start()
             nodes.clients[name] = Client(config.address)
         started = nodes.processes.values()
-        await eventually(lambda: all(each.connected for each in started), "all links are up")
+        await eventually(lambda: all(process.connected for process in started), "all links are up")
         try:
             yield nodes
         finally:
@@ -118,17 +118,19 @@ async def nodes_in_process(folder: Path, count: int, **changes: Any) -> AsyncIte
             for process in nodes.processes.values():
                 await process.stop("end of the test")
     failures = [
-        each.node.failed.result() for each in nodes.processes.values() if each.node.failed.done()
+        process.node.failed.result()
+        for process in nodes.processes.values()
+        if process.node.failed.done()
     ]
     assert not failures, failures
 
 
-def on_one_node(folder: Path, story: Callable[[Nodes, Client], Awaitable[None]]) -> None:
-    """Run ``story`` against one node in this process, for at most 20 s."""
+def on_one_node(folder: Path, scenario: Callable[[Nodes, Client], Awaitable[None]]) -> None:
+    """Run ``scenario`` against one node in this process, for at most 20 s."""
 
     async def run() -> None:
         async with asyncio.timeout(20), nodes_in_process(folder, 1) as nodes:
-            await story(nodes, nodes.clients["n1"])
+            await scenario(nodes, nodes.clients["n1"])
 
     asyncio.run(run())
 
@@ -137,14 +139,14 @@ def operations(requests: list[storage_pb2.PutRequest]) -> storage_pb2.PipelineRe
     """Return the puts as one frame of a Pipeline, numbered from 1."""
     return storage_pb2.PipelineRequest(
         operations=[
-            storage_pb2.PipelineOperation(number=number, put=each)
-            for number, each in enumerate(requests, 1)
+            storage_pb2.PipelineOperation(number=number, put=request)
+            for number, request in enumerate(requests, 1)
         ]
     )
 
 
 async def eventually(holds: Callable[[], Any], what: str) -> None:
-    """Wait until ``holds()`` is true, awaiting it when it is awaitable; fail after a while."""
+    """Poll a sync or async condition until it is true; fail on timeout."""
     deadline = time.monotonic() + PATIENCE_SECONDS
     while True:
         result = holds()
@@ -165,7 +167,7 @@ class Spawned:
     log: Path
 
     def wait_ready(self) -> float:
-        """Return how many seconds the readiness line took from now."""
+        """Wait for the readiness line; return the seconds waited."""
         begun = time.monotonic()
         assert self.popen.stdout is not None
         line = self.popen.stdout.readline()
@@ -177,7 +179,7 @@ class Spawned:
         return self.log.read_text()
 
     def end(self, number: int = signal.SIGTERM) -> tuple[int, float]:
-        """Send a signal; return the exit code and how many seconds the end took."""
+        """Send a signal; return the exit code and the seconds until the exit."""
         begun = time.monotonic()
         self.popen.send_signal(number)
         code = self.popen.wait(PATIENCE_SECONDS)
@@ -185,7 +187,7 @@ class Spawned:
 
 
 def spawn(config: NodeConfig) -> Spawned:
-    """Start one node process; it dies with this thread whatever becomes of the test."""
+    """Start one node process, which is killed when this thread ends."""
     folder = Path(config.folder)
     (folder / "node.json").write_text(config.to_json())
     log = folder / "node.log"
@@ -205,8 +207,8 @@ def spawn(config: NodeConfig) -> Spawned:
 @contextlib.contextmanager
 def spawned(folder: Path, count: int, **changes: Any) -> Iterator[list[Spawned]]:
     """Start ``count`` node processes and wait until all serve; kill them at the end."""
-    with held_ports(count) as ports:
-        nodes = [spawn(config) for config in configs(folder, ports, **changes).values()]
+    with reserve_ports(count) as ports:
+        nodes = [spawn(config) for config in make_configs(folder, ports, **changes).values()]
         try:
             for node in nodes:
                 node.wait_ready()

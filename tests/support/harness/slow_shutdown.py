@@ -1,4 +1,4 @@
-"""Echo nodes that don't end after a failure until they get LET_GO, as slow as a test needs."""
+"""Echo nodes that delay their exit after a failure until they receive a signal."""
 
 import asyncio
 import signal
@@ -13,20 +13,20 @@ LET_GO = signal.SIGUSR1
 
 
 def _create(*arguments: Any, answers: bool) -> echo_core.EchoCore:
-    """Only the process of a node calls this, so no other one is changed."""
+    """Patch the shutdown. Only a node process calls this, so no other process is affected."""
     stop = HostProcess.stop
-    let_go = asyncio.Event()
-    asyncio.get_running_loop().add_signal_handler(LET_GO, let_go.set)
+    may_exit = asyncio.Event()
+    asyncio.get_running_loop().add_signal_handler(LET_GO, may_exit.set)
 
-    async def slowly(self: HostProcess, reason: str) -> None:
+    async def delayed_stop(self: HostProcess, reason: str) -> None:
         if not self.node.failed.done():
-            let_go.set()
+            may_exit.set()
         if answers:
-            await let_go.wait()
+            await may_exit.wait()
         await stop(self, reason)
-        await let_go.wait()
+        await may_exit.wait()
 
-    HostProcess.stop = slowly
+    HostProcess.stop = delayed_stop
     return echo_core.EchoCore(*arguments)
 
 

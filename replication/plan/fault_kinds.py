@@ -1,7 +1,7 @@
 """The kinds of faults and their static properties.
 
 To add a kind, add a ``FaultKind`` member and a ``Form`` here, and its handler in
-``replication.runner.faults``.
+``replication.runner.faults``; ``docs/extend.md`` has an example.
 """
 
 from collections.abc import Mapping
@@ -70,7 +70,7 @@ class Form:
 
     about: str  # description for the manual
     strikes: Strikes = Strikes.NODES
-    keys: tuple[str, ...] = ()  # in a scenario, besides those of every fault
+    keys: tuple[str, ...] = ()  # its own scenario keys; they become ``PlannedFault.parameters``
     expected: str = ""  # if the first key is required: its expected value, for error messages
     deed: str = "{kind} {whom}"  # template for the action; may also use {delay} and {spare}
     course: str = "{deed}"  # template for injection and healing; may also use {whom}, {it}, {end}
@@ -198,3 +198,9 @@ FORMS: Final[Mapping[FaultKind, Form]] = {
         on_databases=True,
     ),
 }
+
+if _undeclared := [kind for kind in FaultKind if kind not in FORMS]:
+    raise NotImplementedError(
+        f'fault kind "{_undeclared[0]}" has no entry in the table in '
+        "replication/plan/fault_kinds.py; see docs/extend.md"
+    )

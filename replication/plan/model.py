@@ -120,8 +120,8 @@ class PlannedFault(Fault):
     ``targets`` has a target expression for each affected family: both, or the one that the scenario
     names. "all" means every node or link, and is also used for a shape or command without a target.
     If the scenario has one target for both sides, the side that runs first resolves it and the
-    other side uses the same nodes. The effects on messages are inherited from ``Fault``; a stutter
-    also uses its delay.
+    other side uses the same nodes. The effects on messages are inherited from ``Fault``; a node
+    fault with a ``delay`` key also has it in ``delay_ns``.
     """
 
     number: int  # from 1, in order of time
@@ -136,6 +136,8 @@ class PlannedFault(Fault):
     spare: str = ""  # of FaultKind.REPLACE: the node that replaces the target
     clock: ClockFault | None = None  # of FaultKind.CLOCK
     disk: DiskFault | None = None  # of FaultKind.DISK
+    # The value of every scenario key that its kind declares; durations are in nanoseconds.
+    parameters: Mapping[str, Any] = field(default_factory=dict, compare=False)
 
     @property
     def takes_down(self) -> bool:

@@ -319,6 +319,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
     assert table.at is not None
     replaces = table.kind is FaultKind.REPLACE
     targets, shared = targets_of(table, None if replaces else spare)
+    parameters = {key: getattr(table, key) for key in table.kind.form.keys}
     clock = disk = None
     if table.kind is FaultKind.CLOCK:
         clock = ClockFault(table.offset or 0, table.drift_ppm or 0, table.strobe or 0)
@@ -334,7 +335,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
         shape=shape_of(table) if table.kind == "partition" else None,
         sides=tuple(tuple(side) for side in table.sides or ()),
         direction=table.direction or Direction.INBOUND,
-        delay_ns=(table.delay or 0) if table.kind in (FaultKind.DELAY, FaultKind.STUTTER) else 0,
+        delay_ns=(table.delay or 0) if disk is None else 0,
         jitter_ns=table.jitter or 0,
         loss=table.loss or 0.0,
         duplicate=table.duplicate or 0.0,
@@ -344,6 +345,7 @@ def _fault(number: int, table: FaultTable, spare: str | None) -> PlannedFault:
         spare=(spare or "") if replaces else "",
         clock=clock,
         disk=disk,
+        parameters=parameters,
     )
 
 

@@ -295,6 +295,14 @@ class FaultTable(Section):
     torn: bool = entry(False, "disk, lose-unsynced: a write may be lost in part")
 
 
+for _kind in FaultKind:
+    if _unknown := [key for key in _kind.form.keys if key not in FaultTable.model_fields]:
+        raise NotImplementedError(
+            f'fault kind "{_kind}" declares the key "{_unknown[0]}", which is not a field of '
+            "FaultTable in replication/plan/schema.py; see docs/extend.md"
+        )
+
+
 Bound: TypeAlias = Annotated[
     Annotated[str, Tag("text")] | Annotated[float, Tag("a number")], by_form
 ]

@@ -6,7 +6,7 @@ that it worked.
 """
 
 import asyncio
-from collections.abc import AsyncGenerator, Iterable, Mapping, Sequence
+from collections.abc import AsyncGenerator, Callable, Iterable, Mapping, Sequence
 from typing import Protocol, TypeAlias
 
 from replication.plan.faults import wall_error_words
@@ -26,6 +26,23 @@ class Note(Protocol):
         """Add to the evidence of the fault."""
 
 
+HandlerFunction: TypeAlias = Callable[[Machine, PlannedFault, Note], Course]
+
+HANDLERS: dict[FaultKind, HandlerFunction] = {}  # of the faults that affect nodes
+
+
+def handles(kind: FaultKind) -> Callable[[HandlerFunction], HandlerFunction]:
+    """Return a decorator that registers a function as the handler of a node fault."""
+
+    def register(handler: HandlerFunction) -> HandlerFunction:
+        assert kind not in HANDLERS, f'fault kind "{kind}" has two handlers'
+        HANDLERS[kind] = handler
+        return handler
+
+    return register
+
+
+@handles(FaultKind.KILL)
 async def kill(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Kill the process; restart it when the fault ends."""
     machine.keep_down(fault.number)
@@ -34,6 +51,7 @@ async def kill(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(*await machine.bring_back(fault.number))
 
 
+@handles(FaultKind.STOP)
 async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Shut the node down gracefully; start it again when the fault ends."""
     machine.keep_down(fault.number)
@@ -45,6 +63,7 @@ async def stop(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(*await machine.bring_back(fault.number))
 
 
+@handles(FaultKind.WIPE)
 async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Kill the process and erase its disk; restart it empty when the fault ends."""
     machine.keep_down(fault.number)
@@ -54,6 +73,7 @@ async def wipe(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(*await machine.bring_back(fault.number))
 
 
+@handles(FaultKind.RESTART)
 async def restart(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Shut the node down gracefully and restart it immediately."""
     if not machine.system.is_running(machine.node):
@@ -64,6 +84,7 @@ async def restart(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(*await machine.bring_back(fault.number))
 
 
+@handles(FaultKind.PAUSE)
 async def pause(machine: Machine, _: PlannedFault, note: Note) -> Course:
     """Suspend the process; resume it when the fault ends."""
     note(await machine.system.pause(machine.node))
@@ -71,6 +92,7 @@ async def pause(machine: Machine, _: PlannedFault, note: Note) -> Course:
     note(await machine.system.resume(machine.node))
 
 
+@handles(FaultKind.STUTTER)
 async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Pause the process repeatedly, like long garbage collections or a noisy neighbour."""
     stops = 0
@@ -95,6 +117,7 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     note(Evidence(message, stops > 0))
 
 
+@handles(FaultKind.CLOCK)
 async def clock(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Skew the node's clocks; correct them when the fault ends."""
     skew = fault.clock
@@ -163,15 +186,6 @@ async def cut_power(machine: Machine, fault: PlannedFault, note: Note) -> Course
     note(*await machine.bring_back(fault.number))
 
 
-_KINDS = {
-    FaultKind.KILL: kill,
-    FaultKind.STOP: stop,
-    FaultKind.WIPE: wipe,
-    FaultKind.RESTART: restart,
-    FaultKind.PAUSE: pause,
-    FaultKind.STUTTER: stutter,
-    FaultKind.CLOCK: clock,
-}
 _DISKS = {
     DiskEffect.SLOW: delay_syncs,
     DiskEffect.STALL: delay_syncs,
@@ -180,10 +194,16 @@ _DISKS = {
 }
 
 
+@handles(FaultKind.DISK)
+def disk_fault(machine: Machine, fault: PlannedFault, note: Note) -> Course:
+    """Return the handler for the effect of a disk fault."""
+    assert fault.disk is not None, "a disk fault has an effect"
+    return _DISKS[fault.disk.effect](machine, fault, note)
+
+
 def course(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Return the handler of a fault on ``machine``, not yet started."""
-    handler = _KINDS[fault.kind] if fault.disk is None else _DISKS[fault.disk.effect]
-    return handler(machine, fault, note)
+    return HANDLERS[fault.kind](machine, fault, note)
 
 
 LINKS_NAMED_MAX = 6

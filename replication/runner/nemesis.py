@@ -11,13 +11,13 @@ from dataclasses import dataclass, field, replace
 
 from replication.history import FaultRecord
 from replication.plan.faults import Action, Step, Unresolvable, parse_target, resolve, schedule
-from replication.plan.model import ClusterView, PlannedFault, ResolvedFault
+from replication.plan.model import ClusterView, FaultKind, PlannedFault, ResolvedFault
 from replication.plan.plan import Plan
 from replication.protocol import Family, NodeId
 from replication.runner.convergence import all_contents
-from replication.runner.faults import Course, Links, course
+from replication.runner.faults import HANDLERS, Course, Links, course
 from replication.runner.node_state import Machine
-from replication.runner.operator import VIEW_TIMEOUT_S, Operator
+from replication.runner.operator import COMMAND_KINDS, VIEW_TIMEOUT_S, Operator
 from replication.system import Evidence, System
 from replication.tasks import even_if_one_fails
 from replication.v1 import event_pb2
@@ -25,6 +25,20 @@ from replication.v1 import event_pb2
 RESOLVE_TIMEOUT_NS = 2_000_000_000  # for an election to fill a vacant role
 RESOLVE_POLL_S = 0.02
 VIEW_TIMEOUT_S_MAX = 2.0
+
+
+def _require_handlers() -> None:
+    """Raise NotImplementedError if a kind of fault could be planned but not injected."""
+    for kind in FaultKind:
+        if not (kind.is_of_links or kind in (COMMAND_KINDS if kind.is_command else HANDLERS)):
+            module = "operator" if kind.is_command else "faults"
+            raise NotImplementedError(
+                f'fault kind "{kind}" has no handler in replication/runner/{module}.py; '
+                "see docs/extend.md"
+            )
+
+
+_require_handlers()
 
 
 @dataclass(slots=True)

@@ -14,6 +14,8 @@ from replication.system import Evidence, System
 from replication.v1 import control_pb2
 
 VIEW_TIMEOUT_S = 0.25
+# The faults that ``Operator.carry_out`` implements.
+COMMAND_KINDS = (FaultKind.TRANSFER, FaultKind.JOIN, FaultKind.LEAVE, FaultKind.REPLACE)
 
 
 class Operator:

@@ -243,24 +243,24 @@ def not_serving(nodes: Iterable[NodeId], found: Mapping[NodeId, control_pb2.Node
     members = tuple(nodes)
     for node in members:
         if node not in found:
-            return f"{node} does not answer"
+            return f"{node} does not respond"
     waiting = [node for node in members if not found[node].serving]
     if waiting:
         first = found[waiting[0]]
         lacks_leader = first.role not in _WITHOUT_LEADER and not first.leader
-        why = "no leader is known to" if lacks_leader else "status().serving is false at"
+        why = "no leader is known to" if lacks_leader else "status().serving is false on"
         return f"{why} {', '.join(waiting)}"
     for node in members:
         suspected = [
             peer.node for peer in found[node].peers if not peer.alive and peer.node in members
         ]
         if found[node].role in _WITHOUT_LEADER and suspected:
-            return f"{node} does not see {', '.join(suspected)}"
+            return f"{node} cannot reach {', '.join(suspected)}"
     followed = sorted({found[node].leader for node in members if found[node].term} - {""})
     if len(followed) > 1:
-        return f"not all follow one leader: some take {' and others '.join(followed)} for it"
+        return f"the nodes disagree on the leader: some follow {' and others '.join(followed)}"
     roles = {found[node].role for node in members}
     if event_pb2.ROLE_LEADER in roles or roles <= _WITHOUT_LEADER:
         return ""
     followed = sorted({found[node].leader for node in members} - {""})
-    return f"nobody leads, and others take {' or '.join(followed)} for the leader"
+    return f"no node is leader, but some nodes follow {' or '.join(followed)}"

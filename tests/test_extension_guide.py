@@ -88,7 +88,7 @@ def test_the_metric_and_the_fault_work_as_written(tmp_path: Path) -> None:
     copy_source(tmp_path, EDITS)
 
     output, side = run_guide_command(tmp_path, "slow-writes")
-    assert re.search(r"writes slower than 100 ms\W+0\b", output), output
+    assert re.search(r"writes slower than 100 ms\W+0\b", output, re.I), output
     assert side["slow_writes"] == 0
 
     _, side = run_guide_command(tmp_path, "flicker")

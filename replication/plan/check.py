@@ -63,11 +63,11 @@ def check_run(document: Document, problems: Problems) -> None:
         problems.add("answer", problem)
     for index, name in enumerate(document.measures):
         if find_measure(name) is None:
-            message = f"{shown(name)} is no measure{suggest_measure(name)}"
+            message = f"{shown(name)} is not a metric{suggest_measure(name)}"
             problems.add(("measures", index), message)
     run, here = document.run, problems.at("run")
     if run.duration == 0:
-        here.add("duration", '"0s" is no load at all, expected more than 0s')
+        here.add("duration", '"0s" is too short, expected more than 0s')
     elif run.warmup >= run.duration and here.sound("warmup", "duration"):
         message = f"expected less than run.duration = {duration_text(run.duration)}"
         here.add("warmup", f"{duration_text(run.warmup)} leaves nothing to measure, {message}")
@@ -84,8 +84,8 @@ def check_room(document: Document, problems: Problems) -> None:
         meant = closest_region(unknown, regions())
         hint = f'; did you mean "{meant}"?' if meant else ""
         message = (
-            f"there is none between {one} and {other}; expected for example "
-            f'{{ {one} = {{ {other} = "80ms" }} }}, or a region that is known'
+            f"no round-trip time is known between {one} and {other}; expected for example "
+            f'{{ {one} = {{ {other} = "80ms" }} }}, or a built-in region'
             f" ({', '.join(regions())}){hint}"
         )
         problems.add(("cluster", "round_trips"), message)
@@ -105,7 +105,9 @@ def check_workload(document: Document, problems: Problems, backends: Backends) -
     elif not isinstance(workload.placement, str) and problems.sound(("cluster", "nodes")):
         for index, node in enumerate(workload.placement):
             if node not in nodes:
-                here.add(("placement", index), f'"{node}" is no node, expected n1 to {nodes[-1]}')
+                here.add(
+                    ("placement", index), f'"{node}" is not a node, expected n1 to {nodes[-1]}'
+                )
     running = {
         family: backend
         for family, backend in backends.items()
@@ -118,16 +120,18 @@ def check_workload(document: Document, problems: Problems, backends: Backends) -
     for family in updates_applied(document):
         update_problems = here.at("update", family.value)
         if UPDATES[workload.kind] not in (Update.COUNT, Update.ADD):
-            update_problems.add((), '"type" belongs to kind = "counter" and "set" only')
+            update_problems.add((), '"type" applies only to kind = "counter" or "set"')
         if family in running and not running[family].promises.counters_and_sets:
             name = backends[family].backend.name
-            update_problems.add((), f'"type": {name} with these settings has no counters and sets')
+            update_problems.add(
+                (), f'"type": {name} has no native counters and sets with these settings'
+            )
 
 
 def _register(document: Document, here: Problems) -> None:
     workload, arrival = document.workload, document.workload.arrival
     if workload.operation:
-        here.add("operation", 'listed operations belong to kind = "explicit" only')
+        here.add("operation", 'listed operations require kind = "explicit"')
     _mix(workload, here.at("mix"))
     if workload.kind is WorkloadKind.YCSB_E:
         message = (
@@ -135,11 +139,11 @@ def _register(document: Document, here: Problems) -> None:
         )
         here.add("kind", f"{message} without E")
     if workload.kind not in UPDATES and "update" in workload.model_fields_set:
-        here.add("update", f"belongs to kind = {one_of(UPDATES)} only")
+        here.add("update", f"applies only to kind = {one_of(UPDATES)}")
     pick = key_choice(document).pick
     for key, picks in _OF_PICKS.items():
         if pick not in picks and key in workload.keys.model_fields_set:
-            here.add(("keys", key), f"belongs to pick = {one_of(picks)} only")
+            here.add(("keys", key), f"applies only to pick = {one_of(picks)}")
     arrival_problems = here.at("arrival")
     if arrival is None or arrival.kind is None:
         if arrival_problems.sound("kind"):
@@ -148,10 +152,10 @@ def _register(document: Document, here: Problems) -> None:
     elif arrival.kind == "closed":
         for key in ("rate", "spacing"):
             if key in arrival.model_fields_set:
-                arrival_problems.add(key, 'belongs to kind = "open" only')
+                arrival_problems.add(key, 'applies only to kind = "open"')
     else:
         if arrival.think is not None and workload.kind not in UPDATES:
-            message = 'belongs to kind = "closed", or to a workload that writes what it has read'
+            message = 'applies only to kind = "closed" and to read-modify-write workloads'
             arrival_problems.add("think", message)
         if arrival.rate is None:
             arrival_problems.missing("rate", 'the rate of all clients, such as "400/s"')
@@ -173,7 +177,7 @@ def _size(document: Document, here: Problems) -> None:
         here.add(("arrival", "rate"), message)
     written = operations * workload.value_bytes
     if written > VALUES_BYTES_MAX:
-        message = f"{written / 1e9:,.1f} GB of values in all, expected at most 1 GB"
+        message = f"{written / 1e9:,.1f} GB of values in total, expected at most 1 GB"
         here.add("value_bytes", message)
 
 
@@ -187,14 +191,14 @@ def _preload(document: Document, here: Problems) -> None:
     elif size > preload.BYTES_MAX:
         limit = f"the limit is {preload.BYTES_MAX / 1e6:g} MB"
         advice = "lower workload.keys.count or workload.value_bytes"
-        here.add("preload", f"{size / 1e6:,.1f} MB are too much to preload, {limit}; {advice}")
+        here.add("preload", f"{size / 1e6:,.1f} MB is too much to preload, {limit}; {advice}")
 
 
 def _mix(workload: WorkloadSection, here: Problems) -> None:
     if workload.mix is None:
         return
     if workload.kind in YCSB:
-        here.add((), f"{workload.kind} has its own mix, which is why it is called so")
+        here.add((), f"{workload.kind} has a fixed mix; remove this key")
         return
     kinds = [OperationKind.GET, ADD] if workload.kind in UPDATES else [*OperationKind]
     for kind in workload.mix:
@@ -202,14 +206,14 @@ def _mix(workload: WorkloadSection, here: Problems) -> None:
             here.add(kind, unknown_key(kind, kinds))
     total = sum(workload.mix.values())
     if here.sound() and not isclose(total, 1, abs_tol=1e-6):
-        here.add((), f"the shares sum to {total:g}, expected 1")
+        here.add((), f"the fractions sum to {total:g}, expected 1")
 
 
 def _explicit(document: Document, here: Problems) -> None:
     workload = document.workload
     for key in ("mix", "keys", "arrival", "update"):
         if key in workload.model_fields_set:
-            here.add(key, 'belongs to kind = "register" only')
+            here.add(key, 'does not apply to kind = "explicit"')
     if not workload.operation:
         here.missing("operation", "at least one operation")
     latest: dict[str, int] = {}
@@ -219,8 +223,8 @@ def _explicit(document: Document, here: Problems) -> None:
         if operation.at is None or operation.client is None:
             continue
         if operation.at < latest.get(operation.client, 0):
-            before = f"is before the operation of {operation.client} listed above it"
-            place.add("at", f"{duration_text(operation.at)} {before}, expected them in order")
+            before = f"is earlier than the previous operation of {operation.client}"
+            place.add("at", f"{duration_text(operation.at)} {before}; list them in time order")
         latest[operation.client] = operation.at
 
 
@@ -231,14 +235,14 @@ def _operation(operation: OperationTable, document: Document, here: Problems) ->
     clients = clients_of(document)
     unknown = operation.client is not None and operation.client not in clients
     if unknown and here.top.sound(("workload", "clients")):
-        here.add("client", f'"{operation.client}" is no client, expected c1 to {clients[-1]}')
+        here.add("client", f'"{operation.client}" is not a client, expected c1 to {clients[-1]}')
     writes = operation.kind in (OperationKind.PUT, OperationKind.COMPARE_AND_SET)
     if writes and operation.value is None:
-        here.missing("value", f"what the {operation.kind} writes")
+        here.missing("value", f"the value that the {operation.kind} writes")
     if operation.value is not None and operation.kind is not None and not writes:
-        here.add("value", f"belongs to no {operation.kind}")
+        here.add("value", f"does not apply to a {operation.kind}")
     if operation.expected is not None and operation.kind is not OperationKind.COMPARE_AND_SET:
-        here.add("expected", "belongs to compare-and-set only")
+        here.add("expected", "applies only to compare-and-set")
     at_end = operation.at is not None and operation.at >= document.run.duration
     if at_end and here.top.sound(("run", "duration")):
         here.add("at", "after the end of the load, expected less than run.duration")
@@ -254,9 +258,9 @@ def _level(kind: str, level: str, chosen: Chosen, here: Problems) -> None:
     offered = sorted(map(level_name, chosen.backend.consistencies))
     allowed = [name for name in offered if name not in inapplicable]
     if level not in allowed:
-        expected = f"expected {one_of(allowed)}" if allowed else "leave it out"
-        offers = f"{chosen.backend.name} offers a {kind}"
-        here.add(kind, f'"{level}" is no level that {offers}, {expected}')
+        expected = f"expected {one_of(allowed)}" if allowed else "remove this key"
+        request = f"a {kind} on {chosen.backend.name}"
+        here.add(kind, f'"{level}" is not a consistency level for {request}, {expected}')
 
 
 def _replicas(document: Document, here: Problems, chosen: Chosen | None) -> None:

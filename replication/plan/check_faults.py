@@ -45,7 +45,10 @@ def _check_targets(document: Document, problems: Problems) -> None:
         if kind is FaultKind.TRANSFER and fault.side is Family.LEADERLESS:
             here.add("side", "a leaderless cluster has no leadership to transfer")
         if fault.side is not None and isinstance(fault.target, TargetTable):
-            here.add("target", f"expected one target, the fault is for the {fault.side} side only")
+            here.add(
+                "target",
+                f"expected one target, since the fault applies only to the {fault.side} side",
+            )
         adds_node = kind in (FaultKind.JOIN, FaultKind.REPLACE)
         if adds_node and problems.sound(("cluster", "spares"), ("cluster", "nodes")):
             if not spares:
@@ -80,7 +83,7 @@ def _expressions(
             expected = f"{_range(nodes_of(document))}, {', '.join(EXPRESSIONS)}"
             place.add((), f"missing, expected {expected}")
     elif fault.kind is FaultKind.PARTITION and shape not in _MAY_HAVE_TARGET:
-        place.add((), f'belongs to shape = {one_of(_MAY_HAVE_TARGET)}, not to "{shape}"')
+        place.add((), f'applies only to shape = {one_of(_MAY_HAVE_TARGET)}, not to "{shape}"')
     elif not isinstance(fault.target, TargetTable):
         yield target_text(fault.target), place
     else:
@@ -96,7 +99,7 @@ def _check_target(
     text: str, target: Target, fault: FaultTable, document: Document, here: Problems
 ) -> None:
     kind, shape, size = fault.kind, shape_of(fault), document.cluster.nodes
-    assert kind is not None, "its targets depend on it"
+    assert kind is not None, "a fault without a kind is skipped"
     known_nodes = here.top.sound(("cluster", "nodes"))
     one_node = kind.is_command or (kind is FaultKind.PARTITION and shape in _ONE_NODE)
     many = len(target.arguments) > 1 or target.role in (Role.ALL, Role.MINORITY)
@@ -104,7 +107,7 @@ def _check_target(
         what = f'shape = "{shape}"' if kind is FaultKind.PARTITION else f"kind = {kind}"
         here.add((), f'"{text}" is more than one node, expected one for {what}')
     elif target.role is Role.ALL and kind is FaultKind.PARTITION:
-        here.add((), '"all" leaves nobody to be cut off from')
+        here.add((), '"all" leaves no node on the other side of the partition')
     elif target.role is Role.FOLLOWER and size == 1 and known_nodes:
         here.add((), "a cluster of one node has no follower")
     elif target.role is Role.MINORITY and size < 3 and known_nodes:
@@ -112,11 +115,13 @@ def _check_target(
     if target.key is not None and here.top.sound(("workload",)):
         keys = keys_of(document)
         if target.key not in keys:
-            message = f"no key of the workload, expected {keys[0]} to {keys[-1]}"
+            message = f"not a key of the workload, expected {keys[0]} to {keys[-1]}"
             here.add((), f'"{target.key}" is {message}')
     clients = [name for name in target.arguments if name in clients_of(document)]
     if target.role is Role.NAMED and clients and kind not in CLIENT_LINK_FAULTS:
-        message = f"is a client, which belongs to kind = {one_of(CLIENT_LINK_FAULTS)}"
+        message = (
+            f"is a client, which is a valid target only for kind = {one_of(CLIENT_LINK_FAULTS)}"
+        )
         here.add((), f'"{clients[0]}" {message}')
 
 
@@ -127,9 +132,9 @@ def _check_presence(
     nodes, spares, clients = nodes_of(document), spares_of(document), clients_of(document)
     for name in target.arguments:
         if name in away:
-            here.add((), f"{name} has left the cluster by then")
+            here.add((), f"{name} has already left the cluster at that time")
         elif name in spares and name not in members:
-            here.add((), f"{name} is a spare node that has not joined by then")
+            here.add((), f"{name} is a spare node that has not yet joined at that time")
         elif name in members or name in clients or name in document.cluster.regions:
             continue
         elif document.cluster.regions:
@@ -139,9 +144,9 @@ def _check_presence(
         else:
             expected = f", expected {_range(nodes)}, {', '.join(EXPRESSIONS)}"
             hint = hint_at(name, (*nodes, *EXPRESSIONS)) or expected
-            here.add((), f'"{name}" names no node{hint}')
+            here.add((), f'"{name}" is not a node{hint}')
     if len(set(target.arguments)) < len(target.arguments):
-        here.add((), "a name stands there twice")
+        here.add((), "a name is listed twice")
 
 
 def _placement(document: Document) -> dict[str, str]:
@@ -182,7 +187,7 @@ def _check_regions(
         return
     if fault.kind is FaultKind.PARTITION:
         if set(members) <= set(expand_regions(target.arguments, placement, members)):
-            here.add((), "it includes every node, expected at least one on the other side")
+            here.add((), "the target includes every node, expected at least one on the other side")
     elif len({placement[node] for node in members}) == 1:
         here.add((), f'all nodes are in "{regions[0]}", so it has no links to other regions')
 
@@ -227,7 +232,7 @@ def _check_times(fault: FaultTable, document: Document, here: Problems) -> None:
     if fault.kind is not None and fault.kind.is_momentary:
         return
     if fault.for_ == 0:
-        here.add("for", '"0s" is no time at all, expected more than 0s')
+        here.add("for", '"0s" is too short, expected more than 0s')
     until_ns = at_ns + fault.for_ if fault.for_ is not None else fault.until
     if until_ns is None:
         return
@@ -236,9 +241,11 @@ def _check_times(fault: FaultTable, document: Document, here: Problems) -> None:
         here.add("until", f"{until} is not after at = {duration_text(at_ns)}")
     elif known_end and until_ns > end_ns:
         message = f"after the end of the load (run.duration = {duration_text(end_ns)})"
-        here.add(end_key, f"ends at {until}, {message}; leave out for and until to heal it then")
+        here.add(
+            end_key, f"ends at {until}, {message}; omit for and until to heal it when the load ends"
+        )
     elif until_ns <= warmup_ns and here.top.sound(("run", "warmup")):
-        message = f"which no measure counts (run.warmup = {duration_text(warmup_ns)})"
+        message = f"which is not measured (run.warmup = {duration_text(warmup_ns)})"
         here.add(end_key, f"ends at {until}, within the warm-up, {message}")
 
 
@@ -252,9 +259,9 @@ def _check_keys(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
         if key in _keys_of(kind):
             continue
         owners = [other for other in FaultKind if key in _keys_of(other)]
-        message = f"belongs to kind = {one_of(owners)}, not to {kind}"
+        message = f"applies only to kind = {one_of(owners)}, not to {kind}"
         if kind is FaultKind.RESTART and key in _END:
-            message = 'a restarted node comes back at once; to keep it down write kind = "stop"'
+            message = 'a restart has no duration; to keep the node down, use kind = "stop"'
         here.add(key, message)
 
 
@@ -265,23 +272,23 @@ def _check_effect(fault: FaultTable, kind: FaultKind, here: Problems) -> None:
     if form.expected and not getattr(fault, form.keys[0]) and not jitters:
         here.missing(form.keys[0], form.expected)
     if kind in (FaultKind.DUPLICATE, FaultKind.REORDER) and fault.hold == 0:
-        here.add("hold", '"0s" holds nothing back, expected more than 0s')
+        here.add("hold", '"0s" delays no message, expected more than 0s')
     if kind is FaultKind.CLOCK:
         if not fault.offset and not fault.drift_ppm and here.sound("drift_ppm"):
             here.missing("offset", 'offset = "2s" or drift_ppm = 500')
         if fault.strobe is not None and not fault.offset and here.sound("offset"):
-            here.add("strobe", "belongs to an offset, which comes and goes")
+            here.add("strobe", "requires an offset, which it switches on and off")
         elif fault.strobe == 0:
-            here.add("strobe", '"0s" is no time at all, expected more than 0s')
+            here.add("strobe", '"0s" is too short, expected more than 0s')
     elif kind is FaultKind.DISK and fault.effect is None:
         here.missing("effect", one_of(DiskEffect))
     elif kind is FaultKind.DISK:
         if fault.effect is DiskEffect.SLOW and not fault.delay:
-            here.missing("delay", 'what a sync takes longer: "50ms"')
+            here.missing("delay", 'the extra time per sync, such as "50ms"')
         elif fault.effect is not DiskEffect.SLOW and fault.delay is not None:
-            here.add("delay", f'belongs to effect = "slow", not to "{fault.effect}"')
+            here.add("delay", f'applies only to effect = "slow", not to "{fault.effect}"')
         if fault.torn and fault.effect is not DiskEffect.LOSE_UNSYNCED:
-            here.add("torn", f'belongs to "lose-unsynced", not to "{fault.effect}"')
+            here.add("torn", f'applies only to effect = "lose-unsynced", not to "{fault.effect}"')
 
 
 def _check_partition(fault: FaultTable, document: Document, here: Problems) -> None:
@@ -296,9 +303,9 @@ def _check_partition(fault: FaultTable, document: Document, here: Problems) -> N
     if shape is PartitionShape.NODES:
         _check_sides(fault.sides, document, here.at("sides"))
     elif fault.sides is not None:
-        here.add("sides", f'belongs to shape = "nodes", not to "{shape}"')
+        here.add("sides", f'applies only to shape = "nodes", not to "{shape}"')
     if fault.direction is not None and shape is not PartitionShape.ONE_WAY:
-        here.add("direction", f'belongs to shape = "one-way", not to "{shape}"')
+        here.add("direction", f'applies only to shape = "one-way", not to "{shape}"')
 
 
 def _check_sides(sides: list[list[str]] | None, document: Document, here: Problems) -> None:

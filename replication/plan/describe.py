@@ -58,11 +58,11 @@ def describe(plan: Plan) -> list[str]:
         *(_fault(fault, plan.placement) for fault in plan.faults),
         *_warnings(plan),
         plan.remark,
-        f"At {duration_text(plan.timing.duration_ns)} the load ends: everything is healed, the "
-        f"replicas have up to {duration_text(plan.timing.settle_ns)} to become equal, and every "
+        f"At {duration_text(plan.timing.duration_ns)} the load ends: all faults are healed, the "
+        f"replicas have up to {duration_text(plan.timing.settle_ns)} to converge, and every "
         "key is read back.",
         *(
-            f"Expected of the {expectation.side} side: {expectation_words(expectation)}."
+            f"Expected on the {expectation.side} side: {expectation_words(expectation)}."
             for expectation in plan.expectations
         ),
     ]
@@ -78,7 +78,7 @@ def _cluster(plan: Plan) -> str:
     if len(plan.families) == 1:
         whose = f"Only the {plan.families[0].value} side is run: it has"
     if plan.sync == "always":
-        return f"{whose} {names}; our own nodes sync a write before they acknowledge it."
+        return f"{whose} {names}; built-in nodes sync a write to disk before they acknowledge it."
     return f"{whose} {names}; writes are not synced to disk, so a power loss may lose them."
 
 
@@ -92,7 +92,7 @@ def _regions(plan: Plan) -> str:
         f"{one} to {other} {duration_text(plan.round_trips[one, other])}"
         for one, other in combinations(named, 2)
     ]
-    text = f"They are in {', '.join(homes)}, each client in the region of its node."
+    text = f"The nodes are in {', '.join(homes)}; each client is in the region of its node."
     return f"{text} Round trips: {', '.join(trips)}." if trips else text
 
 
@@ -109,17 +109,15 @@ def _backend(choice: BackendChoice) -> str:
 
 
 _ROUTES = {
-    Route.FOLLOW: "use another node if theirs cannot serve",
-    Route.PINNED: "use no other node",
-    Route.READS_AT_HOME: "read there, and use another node if it cannot serve",
+    Route.FOLLOW: "fail over to another node if theirs is unavailable",
+    Route.PINNED: "never fail over to another node",
+    Route.READS_AT_HOME: "read from their own node, and fail over if it is unavailable",
 }
 
 
 def _clients(plan: Plan) -> str:
     clients_at = Counter(client.home for client in plan.clients)
-    places = ", ".join(
-        f"{clients_at[node]} beside {node}" for node in plan.nodes if clients_at[node]
-    )
+    places = ", ".join(f"{clients_at[node]} at {node}" for node in plan.nodes if clients_at[node])
     route = _ROUTES[plan.clients[0].route]
     return f"{_count(len(plan.clients), 'client')}: {places}. They {route}."
 
@@ -137,14 +135,17 @@ def _workload(plan: Plan) -> list[str]:
     if plan.timing.warmup_ns:
         load += f" (the first {duration_text(plan.timing.warmup_ns)} not measured)"
     if isinstance(workload, ExplicitWorkload):
-        return [f"{load} they do the {_count(len(workload.listed), 'operation')} of the scenario."]
+        return [
+            f"{load} they run the {_count(len(workload.listed), 'operation')} listed in the "
+            "scenario."
+        ]
     match workload.arrival:
         case OpenArrival(rate_per_s=rate, spacing=spacing):
             gaps = "at random times (Poisson)" if spacing is Spacing.POISSON else "evenly spaced"
             load += f" they start {rate:g} operations/s in total, {gaps}"
         case ClosedArrival(think_ns=think_ns):
             pause = f"{duration_text(think_ns)} after" if think_ns else "as soon as"
-            load += f" each starts an operation {pause} its last one has ended"
+            load += f" each starts an operation {pause} its previous one has ended"
     if workload.update is not None:
         updates = dict(workload.mix).get(OperationKind.PUT, 0.0)
         mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {workload.update.value}"
@@ -159,7 +160,7 @@ def _keys(keys: Keys) -> str:
         case Pick.ZIPFIAN:
             return f"{text}, zipfian (theta {keys.theta:g}), most often k0001"
         case Pick.LATEST:
-            return f"{text}, written in turn; reads prefer the latest"
+            return f"{text}, written round-robin; reads prefer the latest"
         case Pick.OWN:
             return f"{text}, one for each client"
         case Pick.HOTSPOT:
@@ -173,21 +174,21 @@ def _keys(keys: Keys) -> str:
 def _writes(work: DrawnWorkload) -> str:
     size = f"Every value is unique, with at least {work.value_bytes} bytes"
     if work.with_context:
-        return f"{size}; a write has the context of its client's last read of the key."
-    return f"{size}; writes have no context, as if nothing had been read."
+        return f"{size}; a write carries the causal context of its client's last read of the key."
+    return f"{size}; writes are blind (they carry no causal context)."
 
 
 def _updates(plan: Plan, update: Update) -> str:
     what = {
         Update.REPLACE: "write a new value",
-        Update.COUNT: "write the greatest number found plus one",
-        Update.ADD: "write all elements found and a new one",
-        Update.APPEND: "write the list found with a new element at its end",
-        Update.MOVE: "write the balance found, less or more the amount",
+        Update.COUNT: "write the largest number read plus one",
+        Update.ADD: "write back the set with one new element",
+        Update.APPEND: "write back the list with one element appended",
+        Update.MOVE: "write back the balance plus or minus the amount",
         Update.SHIFT: "go off call if the other doctor is on call",
     }[update]
     ways = {
-        OperationKind.PUT: "a put with the context of the read",
+        OperationKind.PUT: "a put with the causal context of the read",
         OperationKind.COMPARE_AND_SET: "a compare-and-set, which fails if the key has changed",
     }
     methods = {family: ways[plan.update_kinds.get(family, OperationKind.PUT)] for family in Family}
@@ -200,7 +201,7 @@ def _updates(plan: Plan, update: Update) -> str:
         sides = methods[Family.LEADER]
     think_ns = plan.clients[0].think_ns
     pause = f", {duration_text(think_ns)} later," if think_ns else ""
-    return f"To {update.value} means to read the key and{pause} {what}: {sides}."
+    return f'For each "{update.value}", clients read the key and{pause} {what}, using {sides}.'
 
 
 def _levels(plan: Plan, family: Family) -> str:
@@ -213,14 +214,14 @@ def _levels(plan: Plan, family: Family) -> str:
 
 
 _CUTS = {
-    PartitionShape.ISOLATE: "cut {whom} off from all others",
+    PartitionShape.ISOLATE: "isolate {whom} from all other nodes",
     PartitionShape.MINORITY_WITH_LEADER: "isolate {whom} with a minority of the nodes",
-    PartitionShape.HALVES: "cut the first half of the nodes off from the rest",
-    PartitionShape.BRIDGE: "cut the nodes into two halves that only {whom} reaches",
-    PartitionShape.MAJORITIES_RING: "let every node hear a different majority",
-    Direction.INBOUND: "cut the links to {whom}, but not those from it",
-    Direction.OUTBOUND: "cut the links from {whom}, but not those to it",
-    PartitionShape.NODES: "cut the links between {sides} | all others",
+    PartitionShape.HALVES: "partition the first half of the nodes from the rest",
+    PartitionShape.BRIDGE: "partition the nodes into two halves, with {whom} connected to both",
+    PartitionShape.MAJORITIES_RING: "connect every node to a different majority",
+    Direction.INBOUND: "drop all messages to {whom}, but not those from it",
+    Direction.OUTBOUND: "drop all messages from {whom}, but not those to it",
+    PartitionShape.NODES: "partition the network into {sides} | all others",
 }
 
 
@@ -241,20 +242,20 @@ def _act(fault: PlannedFault, placement: Mapping[str, str]) -> str:
         nodes = "a node" if fault.kind.is_command else "the nodes"
         whom, it = " and ".join([f"{nodes} in {', '.join(regions)}", *endpoints]), "them"
     if fault.kind is FaultKind.PARTITION:
-        assert fault.shape is not None, "a partition has one"
+        assert fault.shape is not None, "a partition has a shape"
         way = fault.direction if fault.shape is PartitionShape.ONE_WAY else fault.shape
         sides = " | ".join(", ".join(side) for side in fault.sides)
         cut = _CUTS[way].format(whom="one node in the middle" if targets_all else whom, sides=sides)
-        return f"{cut}, clients with their node; heal {end}"
+        return f"{cut} (clients stay with their node); heal {end}"
     if fault.kind.is_of_links:
         links = f"every link of {whom} to {link_ends(parse_target(text).arguments)}"
         links = "every link between nodes" if targets_all else links
         links = region_links_text(regions, endpoints) if regions else links
-        return f"{effect_words(fault)} on {links}; stop that {end}"
+        return f"{effect_words(fault)} on {links}; heal {end}"
     action = deed_words(fault, "" if fault.kind is FaultKind.TRANSFER and targets_all else whom)
     template = fault.kind.form.course
     if fault.disk is not None and fault.takes_down:
-        template = "{deed}; start {it} again {end}"
+        template = "{deed}; restart {it} {end}"
     return template.format(whom=whom, it=it, end=end, deed=action)
 
 
@@ -296,7 +297,7 @@ def _target(text: str) -> str:
 
 def _warnings(plan: Plan) -> list[str]:
     sizes = {Role.ALL: len(plan.nodes), Role.MINORITY: (len(plan.nodes) - 1) // 2}
-    warnings = [f"Careful: {caution}" for caution in plan.cautions]
+    warnings = [f"Warning: {caution}" for caution in plan.cautions]
     for fault in plan.faults:
         if fault.kind is not FaultKind.WIPE or Family.LEADER not in fault.targets:
             continue
@@ -305,8 +306,8 @@ def _warnings(plan: Plan) -> list[str]:
         count = count or sizes.get(target.role, 1)
         if 2 * count > len(plan.nodes):
             warnings.append(
-                f"Careful: fault {fault.number} wipes {count} of {len(plan.nodes)} nodes. No "
-                "system promises to survive the loss of a majority."
+                f"Warning: fault {fault.number} wipes {count} of {len(plan.nodes)} nodes. No "
+                "system guarantees to survive the loss of a majority."
             )
     return warnings
 

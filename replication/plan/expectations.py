@@ -43,21 +43,21 @@ def read_expectations(
         given = [name for name in _BOUNDS if getattr(table, name) is not None]
         if (table.check is None) == (table.measure is None):
             what = "neither is set" if table.check is None else "both are set"
-            here.add((), f"expected either a check or a measure, {what}")
+            here.add((), f"expected either check or measure, but {what}")
         elif table.check is not None:
             for name in given:
-                here.add(name, "belongs to a measure, not to a check")
+                here.add(name, "applies only to a metric, not to a check")
             if known_checks is not None and table.check not in known_checks:
                 names = sorted(known_checks)
                 hint = hint_at(table.check, names) or f", expected one of {', '.join(names)}"
-                here.add("check", f'"{table.check}" is no check{hint}')
+                here.add("check", f'"{table.check}" is not a check{hint}')
         elif table.measure is not None:
             if table.verdict is not None:
-                here.add("verdict", "belongs to a check, not to a measure")
+                here.add("verdict", "applies only to a check, not to a metric")
             if not given:
-                here.add((), "the measure has no bound, expected below, above or equals")
+                here.add((), "the metric has no bound, expected below, above or equals")
             if "equals" in given and len(given) > 1:
-                here.add("equals", "goes with neither below nor above")
+                here.add("equals", "cannot be combined with below or above")
             error = measure_problem(table.measure) if measure_problem else None
             if error is not None:
                 here.add("measure", error)

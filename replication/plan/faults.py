@@ -56,14 +56,11 @@ def isolated(
     if direction is None or len(sides) < 2:
         return tuple(nodes), sides, _between(sides, view), _cut_words(sides, view, roles)
     target, _ = sides
-    alone, inbound = len(target) == 1, direction is Direction.INBOUND
-    if inbound:
-        effect = f"{'sends, and hears' if alone else 'send, and hear'} nothing from"
-    else:
-        effect = f"{'hears, and is' if alone else 'hear, and are'} not heard by"
+    inbound = direction is Direction.INBOUND
+    effect = "can send to but not receive from" if inbound else "can receive from but not send to"
     links = tuple(link for link in _between(sides, view) if (link.destination in target) is inbound)
     one, other = (_side_words(side, view, roles) for side in sides)
-    return tuple(nodes), sides, links, f"cut one way: {one} {effect} {other}"
+    return tuple(nodes), sides, links, f"one-way partition: {one} {effect} {other}"
 
 
 def listed_sides(listed: Sequence[Side], view: ClusterView) -> Partition:
@@ -105,7 +102,7 @@ def ring(view: ClusterView) -> Partition:
         if not (source in view.clients and destination in view.clients)
         and homes[source] not in senders[homes[destination]]
     )
-    description = f"let each node hear {majority} of {size} nodes, itself included, no two the same"
+    description = f"connect each node to a different {majority} of {size} nodes, itself included"
     return nodes, (), links, f"{description} (a ring of {listing(nodes)})"
 
 
@@ -147,11 +144,11 @@ def _between(sides: Sequence[Side], view: ClusterView) -> tuple[LinkRule, ...]:
 
 def _cut_words(sides: Sequence[Side], view: ClusterView, roles: Mapping[NodeId, str]) -> str:
     if not sides:
-        return "cut nothing off"
+        return "partition nothing"
     texts = [_side_words(side, view, roles) for side in sides]
     if len(texts) == 2:
-        return f"cut {texts[0]} off from {texts[1]}"
-    return f"cut {'; '.join(texts)} off from each other"
+        return f"isolate {texts[0]} from {texts[1]}"
+    return f"isolate {'; '.join(texts)} from each other"
 
 
 def _side_words(side: Side, view: ClusterView, roles: Mapping[NodeId, str]) -> str:
@@ -173,7 +170,7 @@ def listing(names: Sequence[str]) -> str:
     """Return names as a list in a sentence, shortened in the middle if there are many."""
     if len(names) <= NAMES_SHOWN_MAX:
         return ", ".join(names)
-    return f"{', '.join(names[:3])} ... {names[-1]} ({len(names)} in all)"
+    return f"{', '.join(names[:3])} ... {names[-1]} ({len(names)} in total)"
 
 
 class Role(StrEnum):
@@ -261,17 +258,17 @@ def clock_words(clock: ClockFault, whom: str) -> str:
         where = "ahead" if clock.offset_ns > 0 else "behind"
         again = f", on and off every {duration_text(clock.strobe_ns)}" if clock.strobe_ns else ""
         amount = duration_text(abs(clock.offset_ns))
-        texts.append(f"put the wall clock of {whom} {amount} {where}{again}")
+        texts.append(f"set the wall clock of {whom} {amount} {where}{again}")
     if clock.drift_ppm:
         pace = "fast" if clock.drift_ppm > 0 else "slow"
-        texts.append(f"let the clocks of {whom} run {abs(clock.drift_ppm)} ppm {pace}")
+        texts.append(f"make the clocks of {whom} run {abs(clock.drift_ppm)} ppm {pace}")
     return " and ".join(texts)
 
 
 def wall_error_words(error_ns: int) -> str:
     """Return how far a wall clock is ahead or behind."""
     if not error_ns:
-        return "right"
+        return "correct"
     return f"{abs(error_ns) / 1e6:.3f} ms {'ahead' if error_ns > 0 else 'behind'}"
 
 
@@ -284,8 +281,8 @@ def disk_words(disk: DiskFault, whom: str) -> str:
         case DiskEffect.FULL:
             return f"fill the disk of {whom}"
         case DiskEffect.LOSE_UNSYNCED:
-            left = ", a torn part of it left" if disk.torn else ""
-            return f"cut the power of {whom} and lose what was not synced{left}"
+            left = ", leaving a torn write" if disk.torn else ""
+            return f"cut the power of {whom} and discard unsynced writes{left}"
 
 
 def _targets(
@@ -309,7 +306,7 @@ def _targets(
             return nodes, f"{listing(nodes)} ({description})"
         case Role.RANDOM:
             node = _draw(view.nodes, view, rng, "no node is alive")
-            description = f"{node} (drawn at random)"
+            description = f"{node} (chosen at random)"
         case Role.FOLLOWER:
             node, description = _follower(view, rng)
         case Role.FIRST_REPLICA | Role.COORDINATOR:
@@ -354,12 +351,12 @@ def _carried_words(role: Role, has_leader: bool) -> str:
         case Role.NAMED | Role.ALL:
             return ""
         case Role.RANDOM:
-            return " (drawn at random on the other side)"
+            return " (chosen at random in the other cluster)"
     # On a leaderless cluster the chosen node was neither leader nor follower.
     if has_leader:
-        return " (the same as on the other side)"
-    labels = {Role.LEADER: "the leader", Role.MINORITY: "the leader and a minority with it"}
-    return f" (on the other side {labels.get(role, 'a follower')})"
+        return " (the same as in the other cluster)"
+    labels = {Role.LEADER: "the leader", Role.MINORITY: "a minority with the leader"}
+    return f" ({labels.get(role, 'a follower')} in the other cluster)"
 
 
 def _draw(candidates: Iterable[NodeId], view: ClusterView, rng: Random, otherwise: str) -> NodeId:
@@ -371,7 +368,7 @@ def _draw(candidates: Iterable[NodeId], view: ClusterView, rng: Random, otherwis
 
 def _without_leader(view: ClusterView) -> str:
     if view.family is Family.LEADER:
-        return "each node takes writes, so the cluster has"
+        return "every node accepts writes, so the cluster has"
     return "a leaderless cluster has"
 
 
@@ -382,7 +379,7 @@ def _leader(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
         return node, f"{node} (it leads some of the keys)"
     if not view.has_leader:
         node = _draw(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (drawn at random: {_without_leader(view)} no leader)"
+        return node, f"{node} (chosen at random: {_without_leader(view)} no leader)"
     if view.leader is None:
         raise Unresolvable("no leader is known")
     if view.leader not in view.alive:
@@ -397,9 +394,9 @@ def _follower(view: ClusterView, rng: Random) -> tuple[NodeId, str]:
         return node, f"{node} (it leads no keys)"
     if not view.has_leader:
         node = _draw(view.nodes, view, rng, "no node is alive")
-        return node, f"{node} (drawn at random: {_without_leader(view)} no followers)"
+        return node, f"{node} (chosen at random: {_without_leader(view)} no followers)"
     if view.leader is None:
-        raise Unresolvable("no leader is known, so nobody is its follower")
+        raise Unresolvable("no leader is known, so no follower can be chosen")
     others = [node for node in view.nodes if node != view.leader]
     node = _draw(others, view, rng, "no follower is alive")
     return node, f"a follower ({node})"
@@ -412,7 +409,7 @@ def _of_key(target: Target, view: ClusterView, rng: Random) -> tuple[NodeId, str
     (key,) = target.arguments
     owners = view.owners.get(key, ())
     if not owners:
-        raise Unresolvable(f"who holds {key} is not known")
+        raise Unresolvable(f"the replicas of {key} are not known")
     if target.role is Role.FIRST_REPLICA:
         return owners[0], f"the first replica of {key} ({owners[0]})"
     # The first replica coordinates, or the next one if it is down (Dynamo §4.3, §5).
@@ -519,15 +516,15 @@ def effect_words(fault: PlannedFault) -> str:
     hold = duration_text(fault.hold_ns)
     match fault.kind:
         case FaultKind.LOSS:
-            return f"lose {fault.loss * 100:g}% of the messages"
+            return f"drop {fault.loss * 100:g}% of the messages"
         case FaultKind.DUPLICATE:
             return (
                 f"duplicate {fault.duplicate * 100:g}% of the messages (copies up to {hold} late)"
             )
         case FaultKind.REORDER:
-            return f"hold {fault.reorder * 100:g}% of the messages back for up to {hold}"
+            return f"reorder {fault.reorder * 100:g}% of the messages (up to {hold} late)"
         case FaultKind.BANDWIDTH:
-            return f"let {bandwidth_text(fault.bytes_per_s)} pass"
+            return f"limit the bandwidth to {bandwidth_text(fault.bytes_per_s)}"
     most = f" to {duration_text(fault.delay_ns + fault.jitter_ns)}" if fault.jitter_ns else ""
     return f"delay messages by {duration_text(fault.delay_ns)}{most}"
 

@@ -40,4 +40,4 @@ def read_toml(path: Path) -> dict[str, Any]:
     except tomllib.TOMLDecodeError as error:
         raise ConfigError([f"{path.name}: {error}"]) from None
     except RecursionError:
-        raise ConfigError([f"{path.name}: too many tables within one another"]) from None
+        raise ConfigError([f"{path.name}: tables are nested too deeply"]) from None

@@ -24,7 +24,7 @@ def promised(plan: Plan, family: Family, backend: Backend) -> Promises:
     if is_synced or not plan.cuts_power(family):
         return guarantees
     sentence = (
-        f"{guarantees.sentence} A power cut takes acknowledged writes that were not synced yet."
+        f"{guarantees.sentence} A power loss discards acknowledged writes that were not synced yet."
     )
     return replace(guarantees, sentence=sentence, durable=False, fresh=False, overlap=False)
 

@@ -71,7 +71,7 @@ def _parsed(override: str, keys: Sequence[str]) -> tuple[list[str | int], Any]:
     for part in _in_full(text.strip(), keys).split("."):
         match = _PART.fullmatch(part)
         if match is None:
-            raise ValueError(f'"{part}" is no key, expected a path such as fault[1].at')
+            raise ValueError(f'"{part}" is not a key, expected a path such as fault[1].at')
         path.append(match[1])
         if match[2] is not None:
             path.append(int(match[2]) - 1)
@@ -90,7 +90,7 @@ def _in_full(path: str, keys: Sequence[str]) -> str:
         return path
     matches = dict.fromkeys(_meant(path, keys))
     if len(matches) > 1:
-        raise ValueError(f"several keys are called so, expected {one_of(matches)}")
+        raise ValueError(f"ambiguous key, expected {one_of(matches)}")
     if not matches:
         name = closest(path.rpartition(".")[2], [key.rpartition(".")[2] for key in keys]) or ""
         known = key_called(name, keys)
@@ -134,7 +134,7 @@ def _put(tables: dict[str, Any], path: list[str | int], value: Any) -> None:
         elif isinstance(current, list):
             raise ValueError(f"{place} is a list, expected a position such as [1]")
         elif not isinstance(current, dict):
-            raise ValueError(f"{place} is no table")
+            raise ValueError(f"{place} is not a table")
         elif not last:
             current.setdefault(part, {})
         if last:
@@ -203,9 +203,9 @@ def find_scenario(name_or_path: str | Path) -> Path:
     if path.is_dir():
         raise ConfigError([f"{path} is a folder, expected a scenario file or a name"])
     meant = closest(path.stem, shipped)
-    hint = f"did you mean {meant}? There" if meant else "there"
+    hint = f"did you mean {meant}? Available" if meant else "available"
     raise ConfigError(
-        [f'no scenario and no file "{name_or_path}"; {hint} are: {", ".join(sorted(shipped))}']
+        [f'no scenario or file "{name_or_path}"; {hint}: {", ".join(sorted(shipped))}']
     )
 
 
@@ -371,7 +371,7 @@ def _varied(tables: dict[str, Any], name: str, source: str) -> dict[str, Any]:
     }
     if name not in variants:
         known = ", ".join(str(variant) for variant in variants) or "none"
-        raise ConfigError([f'{source}: there is no variant "{name}"; there are: {known}'])
+        raise ConfigError([f'{source}: there is no variant "{name}"; available: {known}'])
     varied, problems = _changed(tables, variants[name])
     if problems:
         raise ConfigError([f"{source}: {problem}" for problem in problems])

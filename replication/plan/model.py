@@ -83,7 +83,7 @@ class PlannedOperation:
 class PartitionShape(StrEnum):
     """How a partition divides the nodes."""
 
-    ISOLATE = "isolate"  # the target against all others
+    ISOLATE = "isolate"  # the target on one side, all others on the other
     HALVES = "halves"  # the first half of the nodes against the rest; the odd node is in the rest
     MINORITY_WITH_LEADER = "minority-with-leader"  # the target in the largest possible minority
     NODES = "nodes"  # the sides in the scenario; all other nodes form one more

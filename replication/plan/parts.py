@@ -424,15 +424,15 @@ def cautions(document: Document, leader: Promises) -> Iterator[str]:
         rate = document.workload.arrival.rate or 0
         answer = duration_text(round(clients / rate * 1000) * MILLISECOND_NS)
         yield (
-            f"{clients} client{'s' * (clients > 1)} carry {rate:g}/s only while an answer takes "
-            f"less than {answer}. Without workload.clients there are {needed}."
+            f"{clients} client{'s' * (clients > 1)} can sustain {rate:g}/s only while latency is "
+            f"below {answer}. Omit workload.clients to get {needed} clients."
         )
     election, trip_ns = leader.election, farthest_ns(document)
     if document.run.side is Family.LEADERLESS:
         return
     if election is not None and election.timeout_min_ns < ELECTION_ROUND_TRIPS * trip_ns:
         yield (
-            f"An election timeout of {duration_text(election.timeout_min_ns)} is short where a "
-            f"round trip takes {duration_text(trip_ns)}: one crash may cost several elections. "
-            f"Expected {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more."
+            f"An election timeout of {duration_text(election.timeout_min_ns)} is short for a "
+            f"round trip of {duration_text(trip_ns)}: one crash may cause several elections. "
+            f"Use {duration_text(ELECTION_ROUND_TRIPS * trip_ns)} or more."
         )

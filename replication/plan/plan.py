@@ -52,7 +52,7 @@ class Plan:
     regions: tuple[str, ...] = ()  # assigned to nodes round-robin; empty: a single location
     round_trips: RoundTrips = field(default_factory=dict)  # between regions
     families: tuple[Family, ...] = tuple(Family)  # which sides are run
-    answer: str = ""  # a sentence template with metric names (see ``plan.measures``)
+    answer: str = ""  # a sentence template with metric names (see ``plan.metrics``)
     measures: tuple[str, ...] = ()  # names of the metrics that the question is about
     # Pauses of a live lesson: (time, explanation, question shown first, what the nodes display).
     moments: tuple[tuple[int, str, str, str], ...] = ()
@@ -74,9 +74,9 @@ class Plan:
             expectations=tuple(
                 expectation for expectation in self.expectations if expectation.measure is None
             ),
-            remark="In this scenario each node has a speed of its own, which only a simulation can "
-            "give it. Here they share the cores of one machine, and more nodes do less: these "
-            "rates compare no designs.",
+            remark="This scenario sets the CPU speed of each node, which only a simulation can do. "
+            "Here the nodes share one machine's cores, so more nodes lower the throughput: "
+            "don't use these rates to compare designs.",
         )
 
     @property
@@ -111,10 +111,10 @@ class Plan:
         """Return the requested sides that this plan runs; raise ConfigError if there are none."""
         if unknown := [name for name in asked if name not in [*Family]]:
             expected = " or ".join(Family)
-            raise ConfigError([f'"{name}" is no side, expected {expected}' for name in unknown])
+            raise ConfigError([f'"{name}" is not a side, expected {expected}' for name in unknown])
         selected = tuple(family for family in map(Family, asked) if family in self.families)
         if not selected:
-            raise ConfigError([f"{self.name} is about the {self.families[0].value} side only"])
+            raise ConfigError([f"{self.name} runs only the {self.families[0].value} side"])
         return selected
 
     def operations(
@@ -249,7 +249,7 @@ def _without_reads_before(operations: Iterator[PlannedOperation]) -> Iterator[Pl
                 yield read
             read = operation
         else:
-            assert read is not None, "an update follows a read (UpdateWorkload)"
+            assert read is not None, "an update follows a read"
             yield replace(operation, due_ns=read.due_ns, applied=True, with_context=False)
             read = None
     if read is not None:

@@ -13,7 +13,7 @@ from typing import TypeAlias
 from replication.plan.model import LinkRule
 from replication.protocol import NodeId
 
-SOURCE = "medians that Microsoft measured between its regions in June 2026"
+SOURCE = "medians that Microsoft measured between Azure regions in June 2026"
 
 # Round trips in milliseconds from each region to those listed above it. One way takes half.
 ROUND_TRIP_MS: dict[str, tuple[int, ...]] = {

@@ -88,7 +88,9 @@ def read_scenario(
     names = [table.name for table in document.variant]
     for index, variant in enumerate(names):
         if variant in names[:index]:
-            problems.add(("variant", index, "name"), f'"{variant}" is there already')
+            problems.add(
+                ("variant", index, "name"), f'"{variant}" is already the name of another variant'
+            )
     expectations = read_expectations(document, problems, backends, known_checks, measure_problem)
     problems.raise_if_any()
     leader = backends[Family.LEADER]
@@ -181,15 +183,15 @@ def remark(leader: Chosen, times: int) -> str:
     """Return a caveat to show with the results, or an empty string."""
     election, model = leader.promises.election, leader.backend.model
     if times > 1:
-        known = f" (the system itself: {model.outage_words})" if model and model.outage else ""
+        known = f" (the real system: {model.outage_words})" if model and model.outage else ""
         return (
-            f"Load and faults last {times} times as long as in the scenario, since it takes up to "
-            f"{replaced_ns(leader) / SECOND_NS:g} s to replace this leader{known}."
+            f"Load and faults last {times} times as long as in the scenario, since a failover of "
+            f"this system takes up to {replaced_ns(leader) / SECOND_NS:g} s{known}."
         )
     if election is not None and election.manual:
         return (
-            "No standby takes over by itself: an outage lasts until an operator promotes one or "
-            "the leader is back."
+            "There is no automatic failover: an outage lasts until an operator promotes a standby "
+            "or the leader returns."
         )
     return ""
 

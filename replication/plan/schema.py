@@ -82,11 +82,13 @@ class RunSection(Section):
 
     duration: Duration = entry(10_000_000_000, "length of the load, warm-up included")
     warmup: Duration = entry(1_000_000_000, "first part of the load, not measured")
-    settle: Duration = entry(5_000_000_000, "time for replicas to become equal after the load")
-    operation_timeout: Duration = entry(
-        1_000_000_000, "longest time for an operation, retries included"
+    settle: Duration = entry(
+        5_000_000_000, "longest wait for the replicas to converge after the load"
     )
-    seed: int = entry(1, "for all random choices", ge=0, le=SEED_MAX)
+    operation_timeout: Duration = entry(
+        1_000_000_000, "client timeout per operation, retries included"
+    )
+    seed: int = entry(1, "seed of all random choices", ge=0, le=SEED_MAX)
     side: Family | None = entry(None, "run only this side", "leader")
     control: bool = entry(False, "a control run: inject no fault, and measure the same windows")
 
@@ -94,43 +96,47 @@ class RunSection(Section):
 class ClusterSection(Section):
     """``[cluster]``: the clusters of both sides."""
 
-    nodes: int = entry(5, "nodes of each side: n1, n2 ...", ge=1, le=NODES_MAX)
-    spares: int = entry(0, 'nodes that wait for a fault of kind "join"', ge=0, le=SPARES_MAX)
+    nodes: int = entry(5, "number of nodes on each side: n1, n2 ...", ge=1, le=NODES_MAX)
+    spares: int = entry(0, 'spare nodes for "join" and "replace" faults', ge=0, le=SPARES_MAX)
     regions: list[Word] = entry(
         [],
-        "regions or cities of the nodes, in turn; clients are with their nodes",
+        "regions or cities, assigned to the nodes round-robin; a client is in its node's region",
         ["us-east", "Frankfurt"],
     )
     round_trips: dict[str, dict[str, Duration]] = entry(
-        {}, "between regions of your own", {"paris": {"tokyo": "220ms"}}
+        {}, "round-trip times between custom regions", {"paris": {"tokyo": "220ms"}}
     )
     sync: Literal["always", "off"] = entry(
-        "always", "whether writes are on disk before they are acknowledged"
+        "always", "whether writes are synced to disk before they are acknowledged"
     )
-    leader: Word = entry("raft", "an installed backend, or module:attribute")
-    leaderless: Word = entry("dynamo", "the same, for the other side")
+    leader: Word = entry("raft", "system on the leader side: a backend name, or module:attribute")
+    leaderless: Word = entry("dynamo", "system on the leaderless side")
 
 
 class KeysTable(Section):
     """``workload.keys``: number and distribution of keys."""
 
-    count: int = entry(100, "how many there are", ge=1, le=KEYS_MAX)
-    pick: Pick = entry(Pick.UNIFORM, "how they are chosen")
+    count: int = entry(100, "number of keys", ge=1, le=KEYS_MAX)
+    pick: Pick = entry(Pick.UNIFORM, "distribution of operations over keys")
     theta: float | None = entry(
         None, "zipfian, latest: the k-th key has weight 1 / k**theta", 0.99, ge=0, le=10
     )
-    hot_keys: Share | None = entry(None, "hotspot: share of the keys that are hot", 0.2)
-    hot_operations: Share | None = entry(None, "hotspot: share of the operations on hot keys", 0.8)
+    hot_keys: Share | None = entry(None, "hotspot: fraction of the keys that are hot", 0.2)
+    hot_operations: Share | None = entry(
+        None, "hotspot: fraction of the operations on hot keys", 0.8
+    )
 
 
 class ArrivalTable(Section):
     """``workload.arrival``: when operations start."""
 
     kind: Literal["open", "closed"] | None = entry(
-        None, "open: at a rate; closed: one after the other", "open"
+        None, "open: at a fixed rate; closed: after the client's previous operation", "open"
     )
-    rate: Rate | None = entry(None, "open: operations of all clients together", "400/s")
-    spacing: Spacing | None = entry(None, "open: gaps between operations", "poisson")
+    rate: Rate | None = entry(None, "open: total rate of all clients", "400/s")
+    spacing: Spacing | None = entry(
+        None, "open: distribution of the gaps between operations", "poisson"
+    )
     think: Duration | None = entry(
         None, "pause between two operations; open: between a read and its write", "10ms"
     )
@@ -147,21 +153,29 @@ Level: TypeAlias = Annotated[str, BeforeValidator(level_spelling)]
 class LevelsTable(Section):
     """``workload.consistency``: consistency levels of requests."""
 
-    leader: dict[str, Level] = entry({}, "by kind of operation", {"get": "lease"})
-    leaderless: dict[str, Level] = entry({}, "the same", {"get": "one", "put": "quorum"})
+    leader: dict[str, Level] = entry(
+        {}, "leader side: level for each kind of operation", {"get": "lease"}
+    )
+    leaderless: dict[str, Level] = entry(
+        {}, "leaderless side: level for each kind", {"get": "one", "put": "quorum"}
+    )
 
 
 class OperationTable(Section):
     """``[[workload.operation]]``: one operation of kind = "explicit"."""
 
-    client: Word | None = entry(None, "who does it", "c1")
-    at: Duration | None = entry(None, "when; default: after the client's previous one", "1s")
-    kind: OperationKind | None = entry(None, "what is done", "put")
-    key: Word | None = entry(None, "to which key", "k1")
-    value: str | None = entry(None, "what is written", "v1")
-    expected: str | None = entry(None, "compare-and-set: the present value; default: none", "v0")
+    client: Word | None = entry(None, "client that sends it", "c1")
+    at: Duration | None = entry(
+        None, "start time; default: after the client's previous operation", "1s"
+    )
+    kind: OperationKind | None = entry(None, "kind of operation", "put")
+    key: Word | None = entry(None, "key to read or write", "k1")
+    value: str | None = entry(None, "value to write", "v1")
+    expected: str | None = entry(
+        None, "compare-and-set: the expected value; default: no value", "v0"
+    )
     transaction: Word | None = entry(
-        None, "its client's reads of this name are one request, and so are its writes", "t1"
+        None, "transaction name; its reads are sent as one request, and so are its writes", "t1"
     )
 
 
@@ -175,18 +189,20 @@ class UpdateTable(Section):
     """
 
     leader: UpdateWay = entry(
-        "compare-and-set", "how it is written, or type: the store itself counts or adds"
+        "compare-and-set", "leader side: kind of write; type uses the store's native counter or set"
     )
-    leaderless: UpdateWay = entry("put", "the same")
+    leaderless: UpdateWay = entry("put", "leaderless side: kind of write")
 
 
 class WorkloadSection(Section):
     """``[workload]``: the clients and their operations."""
 
-    kind: WorkloadKind = entry(WorkloadKind.REGISTER, "what a key is, or a workload of YCSB")
+    kind: WorkloadKind = entry(
+        WorkloadKind.REGISTER, "data type, transactional workload or YCSB workload"
+    )
     clients: int | None = entry(
         None,
-        "each does one operation at a time; default: enough for the rate",
+        "number of clients, each with one operation at a time; default: enough for the rate",
         10,
         ge=1,
         le=CLIENTS_MAX,
@@ -195,32 +211,33 @@ class WorkloadSection(Section):
         Annotated[str, BeforeValidator(_placement), Tag("text")]
         | Annotated[list[Word], Tag("a list")],
         by_form,
-    ] = entry("spread", 'their home nodes, in turn: spread, or a list like ["n1", "n3"]')
-    route: Route = entry(Route.FOLLOW, "whether they use other nodes than their own")
+    ] = entry(
+        "spread",
+        'home nodes of the clients, assigned round-robin: spread, or a list like ["n1", "n3"]',
+    )
+    route: Route = entry(Route.FOLLOW, "how a client chooses the node for a request")
     mix: dict[str, Share] | None = entry(
-        None, "share of each kind of operation, in total 1", {"get": 0.5, "put": 0.5}
+        None, "fraction of each kind of operation; must sum to 1", {"get": 0.5, "put": 0.5}
     )
     keys: KeysTable = KeysTable()
     arrival: ArrivalTable | None = None
     value_bytes: int = entry(64, "size of a written value", ge=0, le=VALUE_BYTES_MAX)
     preload: bool = entry(False, "write every key before the load starts; at most 10,000 keys")
-    context: bool = entry(True, "a write carries the context of its client's last read")
+    context: bool = entry(True, "a write carries the causal context of its client's last read")
     read_before_write: bool = entry(
         False, "register: read a key before each write, so that only concurrent writes conflict"
     )
-    retries: int = entry(
-        0, "leader: how often a write of unknown outcome is sent again", ge=0, le=100
-    )
+    retries: int = entry(0, "leader side: retries of a write with unknown outcome", ge=0, le=100)
     update: UpdateTable = UpdateTable()
     consistency: LevelsTable = LevelsTable()
     replicas: dict[str, int] = entry(
-        {}, "leaderless: R and W that requests ask for", {"get": 1, "put": 3}
+        {}, "leaderless side: R and W of each request", {"get": 1, "put": 3}
     )
     atomic: bool = entry(
-        True, "transfers, orders, on-call, posts: in transactions, on systems that have them"
+        True, "transfers, orders, on-call, posts: use transactions if the system has them"
     )
     check: Literal["all", "written"] = entry(
-        "all", "on-call: a write is refused if anything that was read has changed, or only its key"
+        "all", "on-call: at commit, validate all keys read or only the written key"
     )
     operation: list[OperationTable] = []
 
@@ -228,10 +245,14 @@ class WorkloadSection(Section):
 class MomentTable(Section):
     """``[[moment]]``: a pause with an explanation in ``replication live``."""
 
-    at: Duration = Field(description="after the start of the load", examples=["2s"])
-    say: str = Field(min_length=1, description="one or two sentences", examples=["Look at n3."])
-    ask: str = entry("", "a question, shown first", "Who will wait?")
-    show: str = entry("", "what nodes show from the moment before on: a key, or log", "log")
+    at: Duration = Field(description="time after the start of the load", examples=["2s"])
+    say: str = Field(
+        min_length=1, description="explanation, in one or two sentences", examples=["Look at n3."]
+    )
+    ask: str = entry("", "a question, shown before the explanation", "Which clients will wait?")
+    show: str = entry(
+        "", "what the nodes display, starting at the previous moment: a key, or log", "log"
+    )
 
 
 class TargetTable(Section):
@@ -244,11 +265,13 @@ class TargetTable(Section):
 class FaultTable(Section):
     """``[[fault]]``: a fault to inject, with its timing and target."""
 
-    kind: FaultKind | None = entry(None, "what goes wrong", "kill")
-    at: Duration | None = entry(None, "when it begins, after the start of the load", "2s")
-    for_: Duration | None = entry(None, "how long it lasts", "3s", alias="for")
-    until: Duration | None = entry(None, "or when it ends; default: with the load", "5s")
-    side: Family | None = entry(None, "only on this side", "leader")
+    kind: FaultKind | None = entry(None, "kind of fault", "kill")
+    at: Duration | None = entry(None, "start time, counted from the start of the load", "2s")
+    for_: Duration | None = entry(None, "duration", "3s", alias="for")
+    until: Duration | None = entry(
+        None, "end time, instead of for; default: the end of the load", "5s"
+    )
+    side: Family | None = entry(None, "inject it only on this side", "leader")
     target: (
         Annotated[
             Annotated[Word, Tag("text")]
@@ -261,38 +284,44 @@ class FaultTable(Section):
         None,
         'nodes such as "n1" or ["n1", "n2"], regions, leader, follower, random, all, '
         "minority-with-leader, first-replica-of:KEY, coordinator-of:KEY; "
-        'for each side its own: { leader = "n1", leaderless = "n2" }',
+        'or one per side: { leader = "n1", leaderless = "n2" }',
         "leader",
     )
-    shape: PartitionShape | None = entry(None, "partition: who is cut off from whom", "halves")
+    shape: PartitionShape | None = entry(None, "partition: how the nodes are divided", "halves")
     sides: list[list[Word]] | None = entry(
-        None, "partition: the same, as lists of nodes or regions", [["n1", "n2"]]
+        None, "partition: explicit groups, as lists of nodes or regions", [["n1", "n2"]]
     )
     direction: Direction | None = entry(
-        None, "one-way: which messages of the target are lost", "inbound"
+        None, "one-way: which messages of the target are dropped", "inbound"
     )
     delay: Duration | None = entry(
-        None, "delay: of each message; disk: of each sync; stutter: each stop", "50ms"
+        None,
+        "delay: added to each message; disk: added to each sync; stutter: length of each pause",
+        "50ms",
     )
     jitter: Duration | None = entry(
-        None, "delay, jitter: random extra delay of each message, at most", "20ms"
+        None, "delay, jitter: maximum random extra delay per message", "20ms"
     )
-    loss: Share | None = entry(None, "loss: share of messages that are lost", 0.05)
-    duplicate: Share | None = entry(None, "duplicate: share of messages that arrive twice", 0.05)
-    reorder: Share | None = entry(None, "reorder: share of messages that are held back", 0.05)
-    hold: Duration | None = entry(None, "duplicate, reorder: how late they arrive, at most", "5ms")
+    loss: Share | None = entry(None, "loss: fraction of messages that are lost", 0.05)
+    duplicate: Share | None = entry(None, "duplicate: fraction of messages that arrive twice", 0.05)
+    reorder: Share | None = entry(None, "reorder: fraction of messages that are held back", 0.05)
+    hold: Duration | None = entry(
+        None, "duplicate, reorder: maximum delay of these messages", "5ms"
+    )
     bandwidth: Bandwidth | None = entry(None, "bandwidth: limit of each link", "64KB/s")
-    offset: SignedDuration | None = entry(None, "clock: how far the wall clock is off", "-500ms")
+    offset: SignedDuration | None = entry(None, "clock: offset of the wall clock", "-500ms")
     drift_ppm: int | None = entry(
         None,
-        "clock: parts per million too fast, or slow",
+        "clock: drift in parts per million; negative is slow",
         -200,
         ge=-DRIFT_PPM_MAX,
         le=DRIFT_PPM_MAX,
     )
-    strobe: Duration | None = entry(None, "clock: the offset comes and goes, this long each", "1s")
-    effect: DiskEffect | None = entry(None, "disk: what is wrong with it", "slow")
-    torn: bool = entry(False, "disk, lose-unsynced: a write may be lost in part")
+    strobe: Duration | None = entry(
+        None, "clock: switch the offset on and off at this interval", "1s"
+    )
+    effect: DiskEffect | None = entry(None, "disk: kind of disk fault", "slow")
+    torn: bool = entry(False, "disk, lose-unsynced: leave a torn (partial) write")
 
 
 for _kind in FaultKind:
@@ -312,12 +341,12 @@ class VariantTable(Section):
     """``[[variant]]``: the same scenario with other settings, run as ``SCENARIO:NAME``."""
 
     name: Annotated[str, Field(pattern=r"^[a-z0-9][a-z0-9-]*$")] = Field(
-        description="small letters, digits and -", examples=["one-replica"]
+        description="lowercase letters, digits and -", examples=["one-replica"]
     )
     set: list[Word] = Field(
-        min_length=1, description="its changes, written as for --set", examples=[["w=1", "r=1"]]
+        min_length=1, description="overrides, in the syntax of --set", examples=[["w=1", "r=1"]]
     )
-    apart: bool = entry(False, "run only when it is asked for by its name")
+    apart: bool = entry(False, "run it only when it is selected by name")
 
 
 class WhenTable(Section):
@@ -332,34 +361,40 @@ class ExpectTable(Section):
     """``[[expect]]``: a condition that the run has to meet."""
 
     side: Literal["leader", "leaderless", "both"] = entry("both", "which side has to meet it")
-    check: Word | None = entry(None, "see replication checks", "linearizability")
+    check: Word | None = entry(
+        None, "name of a check; replication checks lists them", "linearizability"
+    )
     verdict: Literal["valid", "violated"] | None = entry(
         None, "expected verdict of the check", "valid"
     )
-    measure: Word | None = entry(None, "instead of a check, with a bound", "write-outage")
+    measure: Word | None = entry(
+        None, "name of a metric, instead of a check; needs a bound", "write-outage"
+    )
     below: Bound | None = entry(None, "upper bound", "4s")
     above: Bound | None = entry(None, "lower bound", "200ms")
-    equals: Bound | None = entry(None, "the value itself", 0)
+    equals: Bound | None = entry(None, "exact value", 0)
     when: WhenTable | None = entry(
-        None, "only with these settings", {"leaderless": {"dynamo": {"w": 2}}}
+        None, "apply it only with these settings", {"leaderless": {"dynamo": {"w": 2}}}
     )
 
 
 class Document(Section):
     """A whole scenario file."""
 
-    title: Word | None = entry(None, "what happens, in a few words", "The leader dies")
-    question: Word | None = entry(None, "what it asks", "How long are writes down?")
+    title: Word | None = entry(None, "short title of the scenario", "The leader crashes")
+    question: Word | None = entry(
+        None, "question that the run answers", "How long are writes unavailable?"
+    )
     answer: str = entry(
         "",
-        "{ } is a measure, [ ] once for each side",
+        "headline: { } is a metric, [ ] repeats for each side",
         "[{system} was unavailable for writes for {write-outage}].",
     )
-    measures: list[Word] = entry([], "the first rows of tables", ["write-outage", "write-p50"])
+    measures: list[Word] = entry([], "metrics shown first in tables", ["write-outage", "write-p50"])
     run: RunSection = RunSection()
     cluster: ClusterSection = ClusterSection()
-    leader: dict[str, dict[str, Any]] = entry({}, "settings by name of backend")
-    leaderless: dict[str, dict[str, Any]] = entry({}, "settings by name of backend")
+    leader: dict[str, dict[str, Any]] = entry({}, "settings, by backend name")
+    leaderless: dict[str, dict[str, Any]] = entry({}, "settings, by backend name")
     workload: WorkloadSection = WorkloadSection()
     fault: list[FaultTable] = []
     expect: list[ExpectTable] = []
@@ -370,11 +405,11 @@ class Document(Section):
 class DelayTable(Section):
     """A probability distribution of a delay."""
 
-    median: Duration | None = entry(None, "lognormal, with sigma")
+    median: Duration | None = entry(None, "median of a lognormal distribution, with sigma")
     sigma: Annotated[float, Field(ge=0, le=5)] | None = None
-    floor: Duration | None = entry(None, "exponential, with mean on top")
+    floor: Duration | None = entry(None, "minimum of an exponential distribution; mean is added")
     mean: Duration | None = None
-    low: Duration | None = entry(None, "uniform, up to high")
+    low: Duration | None = entry(None, "minimum of a uniform distribution, with high")
     high: Duration | None = None
 
     @model_validator(mode="after")
@@ -386,7 +421,7 @@ class DelayTable(Section):
                 "{ low, high } (uniform)"
             )
         if self.low is not None and self.high is not None and self.low > self.high:
-            raise ValueError("low is above high")
+            raise ValueError("low is greater than high")
         return self
 
 
@@ -398,40 +433,44 @@ DelayValue: TypeAlias = Annotated[
 class NetworkTable(Section):
     """``simulation.network``: baseline for all messages; faults add to it."""
 
-    delay: DelayValue | None = entry(None, "one way, between nodes; or a distribution", "90us")
-    client_delay: DelayValue | None = entry(
-        None, "the same, between client and node", {"median": "120us", "sigma": 0.3}
+    delay: DelayValue | None = entry(
+        None, "one-way delay between nodes: a duration or a distribution", "90us"
     )
-    loss: Share = entry(0.0, "share of messages that are lost")
-    duplicate: Share = entry(0.0, "share of messages that arrive twice")
-    reorder: Share = entry(0.0, "share of messages that later ones overtake")
-    reorder_hold: Duration = entry(5_000_000, "for how long they wait at most")
-    replay: Share = entry(0.0, "share of messages to a node that come again after its restart")
-    bandwidth: int = entry(0, "bytes per second and link; 0: no limit", ge=0)
+    client_delay: DelayValue | None = entry(
+        None, "one-way delay between client and node", {"median": "120us", "sigma": 0.3}
+    )
+    loss: Share = entry(0.0, "fraction of messages that are lost")
+    duplicate: Share = entry(0.0, "fraction of messages that arrive twice")
+    reorder: Share = entry(0.0, "fraction of messages that later ones overtake")
+    reorder_hold: Duration = entry(5_000_000, "maximum delay of a reordered message")
+    replay: Share = entry(0.0, "fraction of recent messages redelivered to a restarted node")
+    bandwidth: int = entry(0, "bytes per second on each link; 0: no limit", ge=0)
 
 
 class DiskTable(Section):
     """``simulation.disk``: disk latency."""
 
-    commit: DelayValue | None = entry(None, "one sync, whatever it covers", "500us")
+    commit: DelayValue | None = entry(None, "duration of one sync, regardless of its size", "500us")
 
 
 class ProcessorTable(Section):
     """``simulation.processor``: the cost of each step on a node's single thread."""
 
-    turn: Duration | None = entry(None, "for each round of its loop", "100us")
-    message: Duration | None = entry(None, "for a message of a peer", "10us")
-    request: Duration | None = entry(None, "for an operation of a client", "150us")
-    start: Duration | None = entry(None, "until a restarted process serves", "350ms")
-    start_spread: Duration | None = entry(None, "within which all members start", "5ms")
-    reconnect: Duration | None = entry(None, "until all are connected to it again", "80ms")
+    turn: Duration | None = entry(None, "CPU time per event loop iteration", "100us")
+    message: Duration | None = entry(None, "CPU time per message from a peer", "10us")
+    request: Duration | None = entry(None, "CPU time per client request", "150us")
+    start: Duration | None = entry(None, "startup time of a restarted process", "350ms")
+    start_spread: Duration | None = entry(None, "interval within which all members start", "5ms")
+    reconnect: Duration | None = entry(
+        None, "time for peers to reconnect to a restarted node", "80ms"
+    )
 
 
 class ClockTable(Section):
     """``simulation.clock``: clock skew and drift, drawn for each node."""
 
-    offset: Duration = entry(0, "of the wall clock, at most")
-    drift_ppm: int = entry(0, "parts per million too fast or slow, at most", ge=0, le=DRIFT_PPM_MAX)
+    offset: Duration = entry(0, "maximum offset of a wall clock")
+    drift_ppm: int = entry(0, "maximum drift in parts per million", ge=0, le=DRIFT_PPM_MAX)
 
 
 class SimulationTable(Section):
@@ -469,45 +508,47 @@ class SwarmTable(Section):
     """
 
     nodes: list[Annotated[int, Field(ge=1, le=PROCESSES_MAX)]] = entry(
-        [3, 5], "one of these", min_length=1
+        [3, 5], "cluster sizes to choose from", min_length=1
     )
-    clients: Span = entry([2, 6], "how many")
-    keys: Span = entry([1, 4], "how many")
-    rate: Rates = entry([50.0, 300.0], "operations of all clients together")
-    duration: Times = entry([1_000_000_000, 3_000_000_000], "of the load")
+    clients: Span = entry([2, 6], "number of clients")
+    keys: Span = entry([1, 4], "number of keys")
+    rate: Rates = entry([50.0, 300.0], "total rate of all clients")
+    duration: Times = entry([1_000_000_000, 3_000_000_000], "length of the load")
     settle: Duration | None = entry(
-        None, "for replicas to become equal; default: as in the scenario", "10s"
+        None, "longest wait for convergence; default: run.settle", "10s"
     )
-    faults: Span = entry([1, 6], "how many; [0, 0]: those of the scenario")
+    faults: Span = entry([1, 6], "number of faults; [0, 0]: use the scenario's faults")
     fault_kinds: list[SwarmFaultKind] = entry(
         [kind for kind in get_args(SwarmFaultKind) if kind not in ("wipe", "replace")],
-        "default: all but wipe and replace",
+        "kinds of faults to inject; default: all but wipe and replace",
         ["kill", "partition"],
         min_length=1,
     )
-    fault_length: Times = entry([20_000_000, 1_200_000_000], "how long each")
-    one_node: bool = entry(False, "whether all faults of a seed strike the same node")
-    fault_loss: Share = entry(0.5, "of a loss fault, at most")
-    fault_delay: Duration = entry(100_000_000, "of a delay fault, at most")
-    loss: Share = entry(0.02, "share of all messages that are lost, at most")
-    duplicate: Share = entry(0.02, "share that arrives twice, at most")
-    reorder: Share = entry(0.05, "share that later ones overtake, at most")
-    replay: Share = entry(0.0, "share that comes again to a node that has restarted, at most")
-    clock_offset: Duration = entry(50_000_000, "of wall clocks, at most")
-    clock_drift_ppm: int = entry(200, "parts per million, at most", ge=0, le=DRIFT_PPM_MAX)
-    clock_jump: Duration = entry(2_000_000_000, "of a clock-jump, at most")
-    slow_disk: Duration = entry(50_000_000, "added to a sync, at most")
+    fault_length: Times = entry([20_000_000, 1_200_000_000], "duration of each fault")
+    one_node: bool = entry(False, "whether all faults of a seed target the same node")
+    fault_loss: Share = entry(0.5, "maximum loss rate of a loss fault")
+    fault_delay: Duration = entry(100_000_000, "maximum delay of a delay fault")
+    loss: Share = entry(0.02, "maximum fraction of all messages that are lost")
+    duplicate: Share = entry(0.02, "maximum fraction of messages that are duplicated")
+    reorder: Share = entry(0.05, "maximum fraction of messages that are reordered")
+    replay: Share = entry(0.0, "maximum fraction of messages redelivered to a restarted node")
+    clock_offset: Duration = entry(50_000_000, "maximum offset of a wall clock")
+    clock_drift_ppm: int = entry(
+        200, "maximum clock drift in parts per million", ge=0, le=DRIFT_PPM_MAX
+    )
+    clock_jump: Duration = entry(2_000_000_000, "maximum offset of a clock-jump fault")
+    slow_disk: Duration = entry(50_000_000, "maximum time that a slow-disk fault adds to a sync")
     workload: Choices = entry(
-        {}, "keys of [workload]: values to draw from", {"value_bytes": [64, 4096]}
+        {}, "values to draw from, for keys of [workload]", {"value_bytes": [64, 4096]}
     )
     simulation: dict[str, Choices] = entry(
-        {}, "keys of [simulation], likewise", {"network": {"delay": ["90us", "20ms"]}}
+        {}, "values to draw from, for [simulation]", {"network": {"delay": ["90us", "20ms"]}}
     )
     leader: dict[str, Choices] = entry(
-        {}, "settings by name of backend, likewise", {"raft": {"pre_vote": [True, False]}}
+        {}, "values to draw from, for leader backends", {"raft": {"pre_vote": [True, False]}}
     )
     leaderless: dict[str, Choices] = entry(
-        {}, "the same, for the other side", {"dynamo": {"w": [1, 2]}}
+        {}, "values to draw from, for leaderless backends", {"dynamo": {"w": [1, 2]}}
     )
 
     @model_validator(mode="after")
@@ -515,9 +556,9 @@ class SwarmTable(Section):
         for name in ("clients", "keys", "rate", "duration", "faults", "fault_length"):
             low, high = getattr(self, name)
             if low > high:
-                raise ValueError(f"{name} goes from a larger to a smaller value")
+                raise ValueError(f"{name}: the lower bound is greater than the upper bound")
         if not 1 <= self.clients[0] <= self.clients[1] <= CLIENTS_MAX or self.keys[0] < 1:
-            raise ValueError("clients and keys begin at 1")
+            raise ValueError(f"expected 1 to {CLIENTS_MAX} clients and at least 1 key")
         return self
 
 

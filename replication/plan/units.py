@@ -125,10 +125,12 @@ def rate_per_s(value: object) -> float:
         raise ValueError(f'{shown(value)} is not a rate, expected text such as "400/s"')
     if _THOUSANDS.fullmatch(match[1]):
         one, many = f"{float(match[1]):g}/{match[2]}", f"{match[1].replace('.', '')}/{match[2]}"
-        raise ValueError(f'{shown(value)} can mean two things, write "{one}" or "{many}"')
+        raise ValueError(f'{shown(value)} is ambiguous, write "{one}" or "{many}"')
     rate = float(_amount(match[1])) / (60 if _UNITS[match[2]] == "m" else 1)
     if not 0 < rate <= RATE_PER_S_MAX:
-        raise ValueError(f'{shown(value)} is out of range, expected more than 0 to "1000000/s"')
+        raise ValueError(
+            f'{shown(value)} is out of range, expected more than 0 and at most "1000000/s"'
+        )
     return rate
 
 
@@ -224,7 +226,7 @@ def toml_value(value: Any) -> str:
     if isinstance(value, Mapping):
         inner = ", ".join(f"{_key(key)} = {toml_value(item)}" for key, item in value.items())
         return f"{{ {inner} }}" if inner else "{}"
-    assert isinstance(value, int | float), f"a scenario holds no {type(value).__name__}"
+    assert isinstance(value, int | float), f"a scenario cannot contain a {type(value).__name__}"
     return f"{value:_}" if isinstance(value, int) else repr(value)
 
 

@@ -117,9 +117,9 @@ def _complain(kind: type[Section], place: Path, detail: ErrorDetails, here: Prob
     if detail["type"] == "extra_forbidden":
         _complain_of_key(kind, place, here)
     elif of_scenario and isinstance(value, dict) and is_list:
-        here.add(place, f"one table, write [[{name}]] with double brackets")
+        here.add(place, f"expected a list of tables; write [[{name}]] with double brackets")
     elif of_scenario and name in ("leader", "leaderless"):
-        message = f'{shown(value)} is no table of settings; did you mean "cluster.{name}"?'
+        message = f'{shown(value)} is not a table of settings; did you mean "cluster.{name}"?'
         here.add(place, message)
     else:
         here.add(place, _complaint(detail["type"], detail.get("ctx", {}), value))
@@ -148,7 +148,7 @@ def _complaint(kind: str, context: Mapping[str, Any], value: object) -> str:
             expected = _KINDS[kind]
         case _:
             return f"{shown(value)} cannot be used here ({kind.replace('_', ' ')})"
-    form = "no more than true or false" if isinstance(value, bool) else form_of(value)
+    form = "a boolean" if isinstance(value, bool) else form_of(value)
     it = "" if isinstance(value, dict) else f"{shown(value)} is "
     return f"{it}{form}, expected {expected}"
 
@@ -168,7 +168,7 @@ def _complain_of_key(kind: type[Section], place: Path, here: Problems) -> None:
     for part in parents:
         if isinstance(part, str):
             inner = table_in(keys_of(kind)[part].annotation)
-            assert inner is not None, "a key is only in a table"
+            assert inner is not None, "the parent of a key is a table"
             kind = inner
     here.add(place, unknown_key(str(key), list(keys_of(kind))))
     meant = closest(str(key), keys_of(kind))

@@ -1,13 +1,14 @@
 """Executes a plan on any implementation of ``replication.system.System``.
 
-    execute   one side of a run from start to end, or both sides with the same faults
-    load      the load driver: every client's operations, on time
-    nemesis   the faults of a plan, on schedule
-    faults    the handler that injects and heals each kind of node or link fault
-    machine   the combined state of overlapping faults on one node
-    operator  membership changes and leadership transfers
-    settle    after healing: wait until the cluster serves and its replicas converge
-    lag       the replication lag of each write, from the progress that nodes report
+    execute      one side of a run from start to end, or both sides with the same faults
+    load         the load driver: every client's operations, on time
+    preload      writes every key before the load
+    nemesis      the faults of a plan, on schedule
+    faults       the handler that injects and heals each kind of node or link fault
+    node_state   the combined state of overlapping faults on one node
+    operator     membership changes and leadership transfers
+    convergence  after healing: wait until the cluster serves and its replicas converge
+    lag          the replication lag of each write, from the progress that nodes report
 
 All waiting uses asyncio or the system's clock, so time may be virtual.
 """

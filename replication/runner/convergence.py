@@ -35,7 +35,9 @@ async def _missing(system: System, operator: Operator) -> str:
 
 
 def _never_serves(missing: str, limit_ns: int) -> NodeFailed:
-    return NodeFailed("", f"the cluster does not serve within {limit_ns / 1e9:g} s: {missing}")
+    return NodeFailed(
+        "", f"the cluster does not serve requests after {limit_ns / 1e9:g} s: {missing}"
+    )
 
 
 async def settle(

@@ -299,7 +299,7 @@ class Side:
         history.contents = replica_contents(contents)
         silent = [node for node, keys in contents.items() if keys is None]
         if silent:
-            history.problems.append(f"no answer at the end from {', '.join(silent)}")
+            history.problems.append(f"{', '.join(silent)} did not respond at the end of the run")
 
     async def _read_back(self) -> None:
         operator = self.nemesis.operator
@@ -337,7 +337,7 @@ class Side:
         except TimeoutError:
             pass  # the system is about to be stopped; that heals the rest
         except ReplicationError as error:
-            self.history.problems.append(f"healing: {error}")
+            self.history.problems.append(f"healing the faults failed: {error}")
 
     def _healed_ns(self) -> int:
         return max(self.nemesis.healed_ns, self.history.load_end_ns)

@@ -97,7 +97,7 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Pause the process repeatedly, like long garbage collections or a noisy neighbour."""
     stops = 0
 
-    async def go_on() -> None:
+    async def pause_repeatedly() -> None:
         nonlocal stops
         while True:
             async with machine.busy:
@@ -106,14 +106,14 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
                     stops += (await machine.system.resume(machine.node)).shown
             await asyncio.sleep(fault.delay_ns / 1e9)
 
-    stuttering = asyncio.create_task(go_on())
+    stuttering = asyncio.create_task(pause_repeatedly())
     yield
     # The caller holds ``machine.busy`` while healing, so the process is not paused now.
     stuttering.cancel()
     await asyncio.wait((stuttering,))
     if not stuttering.cancelled():
         stuttering.result()
-    message = f"{machine.node} stood still {stops} times for {duration_text(fault.delay_ns)}"
+    message = f"{machine.node} was paused {stops} times for {duration_text(fault.delay_ns)}"
     note(Evidence(message, stops > 0))
 
 
@@ -121,30 +121,33 @@ async def stutter(machine: Machine, fault: PlannedFault, note: Note) -> Course:
 async def clock(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Skew the node's clocks; correct them when the fault ends."""
     skew = fault.clock
-    assert skew is not None, "it says how the clock is wrong"
-    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, skew), "now", skew))
+    assert skew is not None, "a clock fault has an offset or a drift"
+    errors_ns = await machine.set_clock(fault.number, skew)
+    note(_clock_evidence(machine.node, errors_ns, skew, healed=False))
     yield
-    note(_clock_evidence(machine.node, await machine.set_clock(fault.number, None), "again", skew))
+    errors_ns = await machine.set_clock(fault.number, None)
+    note(_clock_evidence(machine.node, errors_ns, skew, healed=True))
 
 
 def _clock_evidence(
-    node: NodeId, errors_ns: tuple[int, int] | NoAnswer, when: str, fault: ClockFault
+    node: NodeId, errors_ns: tuple[int, int] | NoAnswer, fault: ClockFault, *, healed: bool
 ) -> Evidence:
     if isinstance(errors_ns, NoAnswer):
         return Evidence(str(errors_ns), False)
     before_ns, after_ns = errors_ns
-    if when == "now":
+    if not healed:
         shown = not fault.offset_ns or (after_ns - before_ns) * fault.offset_ns > 0
     else:
         # Drift is visible as accumulated error; a strobing clock may be correct at this instant.
         shown = not fault.drift_ppm or before_ns != 0
     before, after = wall_error_words(before_ns), wall_error_words(after_ns)
+    when = "again" if healed else "now"
     return Evidence(f"the wall clock of {node} was {before} and is {after} {when}", shown)
 
 
 async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Slow down or stall every sync."""
-    assert fault.disk is not None, "it says what is wrong with the disk"
+    assert fault.disk is not None, "a disk fault has an effect"
     before = await machine.set_disk(fault.number, fault.disk)
     yield
     after = await machine.set_disk(fault.number, None)
@@ -152,7 +155,7 @@ async def delay_syncs(machine: Machine, fault: PlannedFault, note: Note) -> Cour
         note(Evidence(str(before if isinstance(before, NoAnswer) else after), False))
         return
     if fault.disk.effect is DiskEffect.STALL:
-        count, effect = after.stalled - before.stalled, "were stuck"
+        count, effect = after.stalled - before.stalled, "were blocked"
     else:
         count = after.slowed - before.slowed
         effect = f"took {duration_text(fault.disk.slow_ns)} longer"
@@ -179,7 +182,7 @@ async def fill_disk(machine: Machine, fault: PlannedFault, note: Note) -> Course
 
 async def cut_power(machine: Machine, fault: PlannedFault, note: Note) -> Course:
     """Kill the process and drop its unsynced writes; restart it when the fault ends."""
-    assert fault.disk is not None, "it says how much is left"
+    assert fault.disk is not None, "a disk fault has an effect"
     machine.keep_down(fault.number)
     note(*await machine.system.cut_power(machine.node, torn=fault.disk.torn))
     yield
@@ -227,7 +230,7 @@ class Links:
     async def strike(self, number: int, rules: Sequence[LinkRule], note: Note) -> Course:
         """Apply rules; when the fault ends, remove them and record the affected messages."""
         if not rules:
-            note(Evidence("no link was touched", False))
+            note(Evidence("no link was affected", False))
             return
         verb = rules[0].verb
         links = sorted({(rule.source, rule.destination) for rule in rules})
@@ -254,7 +257,7 @@ class Links:
         between = sum(count for link, count in affected.items() if self._clients.isdisjoint(link))
         with_clients = sum(affected.values()) - between
         busiest = sorted(affected, key=lambda link: -affected[link])[:LINKS_NAMED_MAX]
-        named = ", ".join(f"{source} to {to} {affected[source, to]}" for source, to in busiest)
+        named = ", ".join(f"{source} to {to}: {affected[source, to]}" for source, to in busiest)
         message = f"{between} messages between nodes"
         if with_clients:
             message += f" and {with_clients} between clients and nodes"

@@ -273,7 +273,9 @@ class _Client:
     def _finish(self, planned: PlannedOperation | None) -> None:
         """Finish this client; ``planned``, if given, was not sent before the window closed."""
         if planned is not None and planned.due_ns is not None:
-            assert self._window.end_ns is not None, "without an end nothing comes too late"
+            assert self._window.end_ns is not None, (
+                "only a window with an end has unsent operations"
+            )
             last_ns = self._window.end_ns - self._window.start_ns
             late = (operation.due_ns for operation in self._planned)
             self._driver.unsent += planned.due_ns < last_ns

@@ -37,7 +37,7 @@ class Operator:
         if kind is FaultKind.TRANSFER:
             await self._ask(command.transfer(node), node, leader, node, note)
             return
-        assert node is not None, "somebody comes or leaves"
+        assert node is not None, "a membership change has a target"
         if kind is FaultKind.JOIN:
             await self._start(node, note)
             await self._change(command.add(node), None, leader, node, note)
@@ -60,7 +60,7 @@ class Operator:
             if self._system.is_running(node):
                 note(await self._system.kill(node))
             else:
-                note(Evidence(f"{node} was down already", True))
+                note(Evidence(f"{node} was already down", True))
         await self._start(fault.spare, note)
         leader = None if leader == node else leader
         request = command.replace(node, fault.spare)
@@ -113,7 +113,7 @@ class Operator:
         note(Evidence(session.words(response), True))
         if about is not None:
             statuses = await self._system.statuses([about])
-            silent = Evidence(f"{about} does not answer", False)
+            silent = Evidence(f"{about} does not respond", False)
             note(Evidence(command.looks(statuses[about]), True) if about in statuses else silent)
         return True
 
@@ -128,7 +128,7 @@ class Operator:
                 if not session.failed(error):
                     return session.done_before()
             await asyncio.sleep(command.PAUSE_NS / 1e9)
-        session.failed(Indefinite("TIMEOUT", "it was not done in time"))
+        session.failed(Indefinite("TIMEOUT", "the command did not complete in time"))
         return None
 
     async def review(self) -> None:

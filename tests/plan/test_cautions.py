@@ -1,4 +1,4 @@
-"""What a scenario may let decide in the place of the designs: said before it is run."""
+"""Warnings about settings that may affect a result more than the designs do."""
 
 import pytest
 
@@ -12,7 +12,7 @@ WAN = ('cluster.regions=["eu-west", "us-east", "ap-southeast"]', "cluster.nodes=
     [
         ((), 38),
         (('run.operation_timeout="2s"',), 75),
-        (('workload.arrival.rate="1/s"',), 5),  # one beside each node
+        (('workload.arrival.rate="1/s"',), 5),  # one per node
         (WAN, 107),
         (('workload.arrival={ kind = "closed" }',), 10),
     ],
@@ -22,24 +22,22 @@ def test_there_are_as_many_clients_as_the_rate_needs(
 ) -> None:
     plan = load_scenario("steady", changes).plan
     assert len(plan.clients) == clients
-    assert not any("clients carry" in each for each in plan.cautions)
+    assert not any("clients can sustain" in caution for caution in plan.cautions)
 
 
-def test_too_few_clients_are_named() -> None:
+def test_too_few_clients_cause_a_warning() -> None:
     (caution,) = load_scenario("steady", ["workload.clients=10"]).plan.cautions
-    assert caution.startswith("10 clients carry 150/s only while an answer takes less than 67ms.")
+    assert caution.startswith("10 clients can sustain 150/s only while latency is below 67ms.")
 
 
-def test_an_election_timeout_of_a_few_round_trips_is_named() -> None:
+def test_an_election_timeout_of_a_few_round_trips_causes_a_warning() -> None:
     (caution,) = load_scenario("steady", WAN).plan.cautions
-    assert caution.startswith(
-        "An election timeout of 300ms is short where a round trip takes 236ms"
-    )
+    assert caution.startswith("An election timeout of 300ms is short for a round trip of 236ms")
     enough = ('leader.raft.election_timeout_min="1.2s"', 'leader.raft.election_timeout_max="2s"')
     assert load_scenario("steady", [*WAN, *enough]).plan.cautions == ()
 
 
-def test_no_scenario_that_ships_has_hasty_elections() -> None:
-    for each in list_scenarios():
-        cautions = load_scenario(each.name).plan.cautions
-        assert not any("election" in caution for caution in cautions), each.name
+def test_no_shipped_scenario_has_too_short_an_election_timeout() -> None:
+    for summary in list_scenarios():
+        cautions = load_scenario(summary.name).plan.cautions
+        assert not any("election" in caution for caution in cautions), summary.name

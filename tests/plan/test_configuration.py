@@ -1,4 +1,4 @@
-"""Column heads show the settings that decide a result."""
+"""Column headings show the settings that decide a result."""
 
 import json
 from pathlib import Path
@@ -54,7 +54,9 @@ def simulate(folder: Path, *options: str) -> str:
     return CliRunner().invoke(main, [*arguments, *options], env={"COLUMNS": "80"}).stdout
 
 
-def test_every_report_shows_it_and_older_findings_render_without(tmp_path: Path) -> None:
+def test_every_report_shows_the_configuration_and_older_findings_render_without(
+    tmp_path: Path,
+) -> None:
     terminal = simulate(tmp_path)
     table = terminal.split("\n\n")[1]
     assert all(text in table for text in ("300-600 ms", "N=3 R=2 W=2", "strict", "siblings"))
@@ -71,7 +73,7 @@ def test_every_report_shows_it_and_older_findings_render_without(tmp_path: Path)
 @pytest.mark.long
 @pytest.mark.parametrize("reads", ["1", "1,2"])
 @pytest.mark.parametrize("output", ["text", "md"])
-def test_variants_show_theirs_as_columns_and_as_rows(
+def test_variants_show_their_configuration_as_columns_and_as_rows(
     tmp_path: Path, reads: str, output: str
 ) -> None:
     sweep = ["--side", "leaderless", "--set", "w=1,2,3", "--set", f"r={reads}"]

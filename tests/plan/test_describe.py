@@ -1,4 +1,4 @@
-"""What is expected of a run, in words."""
+"""Descriptions of expectations."""
 
 from replication.analysis.metrics.lookup import measure_problem
 from replication.plan.describe import expectation_words
@@ -8,28 +8,28 @@ from replication.plan.model import Expectation
 from replication.protocol import Family
 
 
-def test_every_measure_that_scenarios_judge_has_words() -> None:
+def test_every_metric_in_a_shipped_expectation_has_a_label() -> None:
     for summary in list_scenarios():
         for expectation in load_scenario(summary.name).plan.expectations:
-            words = expectation_words(expectation)
-            assert "_" not in words, words
+            text = expectation_words(expectation)
+            assert "_" not in text, text
 
 
-def test_whatever_has_words_can_be_measured() -> None:
-    for each in MEASURES:
-        assert measure_problem(each.name) is None, each
+def test_every_catalogue_metric_has_a_valid_path() -> None:
+    for metric in MEASURES:
+        assert measure_problem(metric.name) is None, metric
 
 
-def test_words_of_a_measure_name_the_unit_and_the_failover() -> None:
+def test_the_description_of_a_metric_names_the_unit_and_the_failover() -> None:
     place, side = "expect[1]", Family.LEADER
 
-    def words(measure: str, below: float) -> str:
+    def described(measure: str, below: float) -> str:
         return expectation_words(Expectation(place, side, measure=measure, below=below))
 
     outage = "write outage after the fault"
-    assert words("failovers.0.write_outage_ms", 1500) == f"{outage} is below 1.5s"
-    assert words("failovers.1.write_outage_ns", 5) == f"{outage} (failover 2) is below 5ns"
-    assert words("failovers.-1.write_outage_ns", 5) == f"{outage} (last failover) is below 5ns"
-    assert words("failovers.1.terms", 5) == "failovers.1.terms is below 5"
-    assert words("writes.p50_ms", 2.5) == "write latency, median is below 2.5ms"
-    assert words("write-p50", 2.5) == "write latency, median is below 2.5ms"
+    assert described("failovers.0.write_outage_ms", 1500) == f"{outage} is below 1.5s"
+    assert described("failovers.1.write_outage_ns", 5) == f"{outage} (failover 2) is below 5ns"
+    assert described("failovers.-1.write_outage_ns", 5) == f"{outage} (last failover) is below 5ns"
+    assert described("failovers.1.terms", 5) == "failovers.1.terms is below 5"
+    assert described("writes.p50_ms", 2.5) == "write latency, median is below 2.5ms"
+    assert described("write-p50", 2.5) == "write latency, median is below 2.5ms"

@@ -1,4 +1,4 @@
-"""The promises of a side follow the levels that its requests ask for."""
+"""The guarantees of a side depend on the consistency levels of its requests."""
 
 import pytest
 
@@ -19,7 +19,7 @@ def promises(family: Family, *overrides: str) -> Promises:
 
 
 @pytest.mark.parametrize(
-    ("overrides", "fresh", "words"),
+    ("overrides", "fresh", "phrase"),
     [
         ((), True, "(R=2 + W=2 > N=3)"),
         (('consistency.leaderless={get="one"}',), False, "stale values (R=1 + W=2 <= N=3)"),
@@ -30,22 +30,22 @@ def promises(family: Family, *overrides: str) -> Promises:
     ],
 )  # fmt: skip
 def test_quorums_are_those_of_the_requests(
-    overrides: tuple[str, ...], fresh: bool, words: str
+    overrides: tuple[str, ...], fresh: bool, phrase: str
 ) -> None:
     mix = "workload.mix={get=0.5, put=0.4, delete=0.1}"
     found = promises(Family.LEADERLESS, mix, *overrides)
     assert found.fresh is fresh
-    assert words in found.sentence
+    assert phrase in found.sentence
 
 
-def test_cassandra_is_described_at_the_level_that_is_asked() -> None:
-    for level, words in (("one", "may miss a write"), ("quorum", "sees every write")):
+def test_cassandra_is_described_at_the_requested_level() -> None:
+    for level, phrase in (("one", "may miss a write"), ("quorum", "sees every write")):
         asked = f'consistency.leaderless={{get="{level}", put="{level}"}}'
         chosen = ("cluster.leaderless=cassandra", "workload.mix={get=0.5, put=0.5}", asked)
-        assert words in promises(Family.LEADERLESS, *chosen).sentence
+        assert phrase in promises(Family.LEADERLESS, *chosen).sentence
 
 
-def test_a_read_that_asks_a_follower_alone_is_promised_nothing_new() -> None:
+def test_a_local_read_is_not_guaranteed_to_be_fresh() -> None:
     found = promises(Family.LEADER, 'consistency.leader={get="local"}')
     assert found.sentence.endswith('Reads ask for "local", and may be stale.')
 
@@ -56,12 +56,12 @@ def test_a_read_that_asks_a_follower_alone_is_promised_nothing_new() -> None:
         (("cluster.leader=raft",), True),
         (("cluster.leader=raft", "cluster.sync=off"), False),
         (("cluster.leader=postgresql",), True),
-        (("cluster.leader=postgresql", "cluster.sync=off"), True),  # that is for our own clusters
+        (("cluster.leader=postgresql", "cluster.sync=off"), True),  # built-in clusters only
         (("cluster.leader=postgresql", "leader.postgresql.synced=false"), False),
         (("cluster.leader=galera", "leader.galera.synced=2"), False),
     ],
 )
-def test_a_power_cut_leaves_only_what_is_synced_before_it_is_acknowledged(
+def test_durability_in_a_power_loss_requires_a_sync_before_the_acknowledgement(
     overrides: tuple[str, ...], durable: bool
 ) -> None:
     plan = make_plan(load_scenario("power-cut", overrides), 1)

@@ -1,4 +1,4 @@
-"""Scenarios are found by name or path, and changed by ``--set`` before they are judged."""
+"""Scenarios are found by name or path, and changed by ``--set`` before they are validated."""
 
 from pathlib import Path
 
@@ -25,7 +25,7 @@ def planned(path: Path, *overrides: str) -> Plan:
     return make_plan(load_scenario(path, overrides))
 
 
-def test_overrides_are_put_in_before_anything_is_judged(path: Path) -> None:
+def test_overrides_are_applied_before_validation(path: Path) -> None:
     plan = planned(
         path,
         "run.duration=7s",
@@ -48,15 +48,15 @@ def test_overrides_are_put_in_before_anything_is_judged(path: Path) -> None:
     [
         ("run.duration", "--set run.duration: expected PATH=VALUE, such as run.duration=5s"),
         ("=3", "--set =3: expected PATH=VALUE, such as run.duration=5s"),
-        ("run..x=3", '--set run..x=3: "" is no key, expected a path such as fault[1].at'),
-        ("title.x=3", "--set title.x=3: title is no table"),
+        ("run..x=3", '--set run..x=3: "" is not a key, expected a path such as fault[1].at'),
+        ("title.x=3", "--set title.x=3: title is not a table"),
         ("fault.at=3", "--set fault.at=3: fault is a list, expected a position such as [1]"),
         ("fault[9].at=3", "--set fault[9].at=3: there is no fault[9], the file has 2"),
         ("fault[0].at=3", "--set fault[0].at=3: there is no fault[0], the file has 2"),
         ("run.x[1]=3", "--set run.x[1]=3: there is no run.x[1], the file has 0"),
     ],
 )
-def test_an_override_that_fits_nowhere_is_refused(path: Path, override: str, line: str) -> None:
+def test_an_invalid_override_is_refused(path: Path, override: str, line: str) -> None:
     with pytest.raises(ConfigError) as caught:
         load_scenario(path, [override, "=1"])
     assert caught.value.problems[0] == line
@@ -74,7 +74,7 @@ def test_an_override_that_fits_nowhere_is_refused(path: Path, override: str, lin
         ("mix={ get = 1 }", "workload.mix.get"),
     ],
 )
-def test_the_end_of_a_path_is_enough_where_one_key_has_it(short: str, path: str) -> None:
+def test_a_unique_suffix_of_a_path_is_enough(short: str, path: str) -> None:
     tables = load_scenario("steady", [short]).plan.scenario
     for part in path.split("."):
         tables = tables[part]
@@ -82,12 +82,11 @@ def test_the_end_of_a_path_is_enough_where_one_key_has_it(short: str, path: str)
 
 
 @pytest.mark.parametrize(
-    ("override", "words"),
+    ("override", "message"),
     [
         (
             "heartbeat=1s",
-            "several keys are called so, "
-            'expected "leader.raft.heartbeat" or "leaderless.dynamo.heartbeat"',
+            'ambiguous key, expected "leader.raft.heartbeat" or "leaderless.dynamo.heartbeat"',
         ),
         ("at=3s", 'unknown key; did you mean "fault[1].at"?'),
         ("pre_vot=false", 'unknown key; did you mean "leader.raft.pre_vote"?'),
@@ -95,10 +94,12 @@ def test_the_end_of_a_path_is_enough_where_one_key_has_it(short: str, path: str)
         ("workload.rate=1/s", 'unknown key; did you mean "workload.arrival.rate"?'),
     ],
 )
-def test_a_name_that_is_not_enough_is_told_in_full(override: str, words: str) -> None:
+def test_an_ambiguous_or_unknown_key_gets_full_paths_as_suggestions(
+    override: str, message: str
+) -> None:
     with pytest.raises(ConfigError) as caught:
         load_scenario("steady", [override])
-    assert caught.value.problems == (f"--set {override}: {words}",)
+    assert caught.value.problems == (f"--set {override}: {message}",)
 
 
 def test_short_names_are_those_of_the_backends_that_run() -> None:
@@ -107,16 +108,16 @@ def test_short_names_are_those_of_the_backends_that_run() -> None:
     assert plan.backends[Family.LEADER].settings.mode == "async"
 
 
-def test_an_override_that_fits_nowhere_hides_no_other_problem(path: Path) -> None:
+def test_an_invalid_override_hides_no_other_problem(path: Path) -> None:
     with pytest.raises(ConfigError) as caught:
         load_scenario(path, ["title.x=3", "leaderless.dynamo.w=9"])
-    assert [each.partition(":")[0] for each in caught.value.problems] == [
+    assert [problem.partition(":")[0] for problem in caught.value.problems] == [
         "--set title.x=3",
         "sound.toml",
     ]
 
 
-def test_a_wrong_value_in_an_override_is_told_like_one_in_the_file(path: Path) -> None:
+def test_a_wrong_value_in_an_override_is_reported_like_one_in_the_file(path: Path) -> None:
     with pytest.raises(ConfigError) as caught:
         load_scenario(path, ["leaderless.dynamo.w=9", "run.seed=1\nx = 2"])
     assert caught.value.problems == (
@@ -125,7 +126,7 @@ def test_a_wrong_value_in_an_override_is_told_like_one_in_the_file(path: Path) -
     )
 
 
-def test_broken_toml_is_told_with_line_and_column(tmp_path: Path) -> None:
+def test_broken_toml_is_reported_with_line_and_column(tmp_path: Path) -> None:
     path = tmp_path / "broken.toml"
     path.write_text('title = "x"\n[run\n')
     with pytest.raises(ConfigError) as caught:
@@ -140,7 +141,7 @@ def test_an_unknown_name_gets_the_closest_and_the_list() -> None:
         find_scenario("leader-crsh")
     line = caught.value.problems[0]
     assert line.startswith(
-        'no scenario and no file "leader-crsh"; did you mean leader-crash? There are: '
+        'no scenario or file "leader-crsh"; did you mean leader-crash? Available: '
     )
     assert "split-writers" in line
 
@@ -151,7 +152,7 @@ def test_scenarios_are_found_by_name_and_by_path(path: Path) -> None:
     assert find_scenario("leader-crash.toml") == by_name
     assert find_scenario(str(by_name)) == by_name
     assert find_scenario(path) == path
-    names = [each.name for each in list_scenarios()]
+    names = [summary.name for summary in list_scenarios()]
     assert names == sorted(names)
     assert "steady" in names
 
@@ -163,14 +164,14 @@ def test_a_file_may_begin_with_a_byte_order_mark(path: Path, encoding: str) -> N
     assert load_scenario(path) == plain
 
 
-def test_text_in_another_encoding_is_told_with_its_line(path: Path) -> None:
+def test_text_in_another_encoding_is_reported_with_its_line(path: Path) -> None:
     path.write_bytes(path.read_bytes() + "\n# für Österreich".encode("latin-1"))
     line = path.read_bytes().count(b"\n") + 1
     with pytest.raises(ConfigError, match=f"line {line} is not UTF-8 text; save it as UTF-8"):
         load_scenario(path)
 
 
-def test_names_and_truths_are_known_in_any_case(path: Path) -> None:
+def test_backend_names_and_booleans_may_be_capitalized(path: Path) -> None:
     overrides = ["cluster.leader=Raft", "leader.raft.pre_vote=False"]
     choice = load_scenario(path, overrides).plan.backends[Family.LEADER]
     assert (choice.path, choice.settings.pre_vote) == ("leader.raft:backend", False)

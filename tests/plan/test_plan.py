@@ -1,4 +1,4 @@
-"""Plans as a whole: from files and overrides, through JSON and back, as a schedule, in words."""
+"""Plans as a whole: from files and overrides, through JSON and back, as a schedule and as text."""
 
 import json
 import pickle
@@ -94,7 +94,7 @@ def planned(path: Path, *overrides: str) -> Plan:
     return make_plan(load_scenario(path, overrides))
 
 
-def test_a_scenario_arrives_in_the_plan(path: Path) -> None:
+def test_the_plan_has_the_values_of_the_scenario(path: Path) -> None:
     plan = planned(path)
     assert (plan.name, plan.seed, plan.sync) == ("everything", 11, "off")
     assert plan.timing.duration_ns == 6_000_000_000
@@ -109,7 +109,7 @@ def test_a_scenario_arrives_in_the_plan(path: Path) -> None:
 
 def test_faults_are_numbered_in_order_of_time(path: Path) -> None:
     faults = planned(path).faults
-    assert [(each.number, each.kind.value, each.at_ns // 1_000_000) for each in faults] == [
+    assert [(fault.number, fault.kind.value, fault.at_ns // 1_000_000) for fault in faults] == [
         (1, "pause", 1000),
         (2, "loss", 3000),
         (3, "restart", 3000),
@@ -118,8 +118,8 @@ def test_faults_are_numbered_in_order_of_time(path: Path) -> None:
     ]
     assert faults[3].until_ns == 5_000_000_000
     assert faults[1].until_ns is None
-    # A replica of a key is no role of a leader cluster: each side is resolved by itself.
-    assert [each.shared_target for each in faults] == [False, True, True, True, False]
+    # A leader cluster has no coordinator per key, so each side resolves that target separately.
+    assert [fault.shared_target for fault in faults] == [False, True, True, True, False]
 
 
 def test_the_schedule_heals_before_it_injects_and_heals_everything(path: Path) -> None:
@@ -140,34 +140,40 @@ def test_the_schedule_heals_before_it_injects_and_heals_everything(path: Path) -
     ]
 
 
-def test_levels_are_asked_for_on_the_side_that_has_them(path: Path) -> None:
+def test_consistency_levels_apply_only_to_their_side(path: Path) -> None:
     plan = planned(path)
     assert plan.consistency(Family.LEADER, OperationKind.GET) == "local"
     assert plan.consistency(Family.LEADERLESS, OperationKind.GET) is None
     assert plan.replicas(Family.LEADERLESS, OperationKind.PUT) == 3
     assert plan.replicas(Family.LEADER, OperationKind.PUT) == 0
 
-    def asked(family: Family | None) -> set[tuple[str, str | None, int, bool]]:
+    def requested(family: Family | None) -> set[tuple[str, str | None, int, bool]]:
         operations = plan.operations("c1", family)
         return {
-            (each.kind.value, each.consistency, each.replicas, each.with_context)
-            for _, each in zip(range(100), operations, strict=False)
+            (step.kind.value, step.consistency, step.replicas, step.with_context)
+            for _, step in zip(range(100), operations, strict=False)
         }
 
-    assert asked(Family.LEADER) == {("get", "local", 0, False), ("put", None, 0, False)}
-    assert asked(Family.LEADERLESS) == {("get", None, 1, False), ("put", None, 3, False)}
-    assert asked(None) == {("get", None, 0, False), ("put", None, 0, False)}
+    assert requested(Family.LEADER) == {("get", "local", 0, False), ("put", None, 0, False)}
+    assert requested(Family.LEADERLESS) == {("get", None, 1, False), ("put", None, 3, False)}
+    assert requested(None) == {("get", None, 0, False), ("put", None, 0, False)}
 
 
-def test_a_name_that_is_no_client_is_refused(path: Path) -> None:
+def test_an_unknown_client_is_refused(path: Path) -> None:
     with pytest.raises(ValueError, match="c8"):
         planned(path).operations("c8")
 
 
 def test_expectations_apply_where_their_settings_do(path: Path) -> None:
     found = [
-        (each.place, each.side.value, each.check or each.measure, each.verdict, each.below)
-        for each in planned(path).expectations
+        (
+            expectation.place,
+            expectation.side.value,
+            expectation.check or expectation.measure,
+            expectation.verdict,
+            expectation.below,
+        )
+        for expectation in planned(path).expectations
     ]
     assert found == [
         ("expect[1]", "leader", "durability", "valid", None),
@@ -176,9 +182,9 @@ def test_expectations_apply_where_their_settings_do(path: Path) -> None:
         ("expect[3]", "leaderless", "durability", "violated", None),
     ]
     other = planned(path, "leaderless.dynamo.versions=dvv").expectations
-    assert [each.place for each in other] == ["expect[1]", "expect[1]", "expect[2]", "expect[4]"]
+    assert [entry.place for entry in other] == ["expect[1]", "expect[1]", "expect[2]", "expect[4]"]
     slow = planned(path, "leader.raft.heartbeat=50ms").expectations
-    assert [each.place for each in slow] == ["expect[1]", "expect[1]", "expect[2]"]
+    assert [entry.place for entry in slow] == ["expect[1]", "expect[1]", "expect[2]"]
 
 
 def written_and_read(plan: Plan, folder: Path) -> Plan:
@@ -199,7 +205,7 @@ def test_a_plan_survives_its_file_and_pickle(path: Path, tmp_path: Path) -> None
 
 
 @pytest.mark.parametrize(
-    ("text", "words"),
+    ("text", "expected"),
     [
         ("{", "plan.json: Input data was truncated"),
         ("[]", "plan.json: Expected `object`, got `array`"),
@@ -209,12 +215,14 @@ def test_a_plan_survives_its_file_and_pickle(path: Path, tmp_path: Path) -> None
         ('{"format": 1, "name": "x", "seed": 1, "scenario": []}', "Expected `object`, got `array`"),
     ],
 )
-def test_what_is_no_plan_is_refused_in_words(text: str, words: str, tmp_path: Path) -> None:
+def test_an_invalid_plan_file_is_refused_with_the_reason(
+    text: str, expected: str, tmp_path: Path
+) -> None:
     file = tmp_path / "plan.json"
     file.write_text(text)
     with pytest.raises(ConfigError) as caught:
         read_plan(file)
-    assert words in str(caught.value)
+    assert expected in str(caught.value)
 
 
 def test_the_seed_of_the_scenario_is_the_default(path: Path) -> None:
@@ -260,7 +268,7 @@ def test_listed_operations_are_done_as_listed(tmp_path: Path) -> None:
     plan = planned(path)
     assert plan.keys() == ("a", "b")
     second = list(plan.operations("c2"))
-    assert [(each.sequence, each.due_ns, each.kind.value, each.value) for each in second] == [
+    assert [(op.sequence, op.due_ns, op.kind.value, op.value) for op in second] == [
         (1, 100_000_000, "put", "1"),
         (2, 100_000_000, "get", None),
     ]
@@ -269,36 +277,36 @@ def test_listed_operations_are_done_as_listed(tmp_path: Path) -> None:
     assert written_and_read(plan, tmp_path) == plan
 
 
-def test_a_plan_can_be_told_in_words(path: Path) -> None:
+def test_a_plan_can_be_described(path: Path) -> None:
     assert describe(planned(path)) == [
         "Does it all arrive?",
         "Each side has 5 nodes, n1 to n5; writes are not synced to disk, so a power loss "
         "may lose them.",
         "Leader side: raft with heartbeat = 20ms.",
         'Leaderless side: dynamo with versions = "lww".',
-        "7 clients: 4 beside n2, 3 beside n4. They use no other node.",
-        "For 6s (the first 500ms not measured) each starts an operation 5ms after its last one has "
+        "7 clients: 4 at n2, 3 at n4. They never fail over to another node.",
+        "For 6s (the first 500ms not measured) each starts an operation 5ms after its previous "
+        "one has "
         "ended: 50% get, 50% put on 10 keys, 80% of the operations on the first 30%.",
-        "Every value is unique, with at least 64 bytes; writes have no context, as if nothing "
-        "had been read.",
+        "Every value is unique, with at least 64 bytes; writes are blind (they carry no "
+        "causal context).",
         "Leader side, requested levels: get at local.",
         "Leaderless side, requested levels: get with 1 replica, put with 3 replicas.",
         "At 1s: pause the leader (SIGSTOP); resume it at 3s. "
         "Leaderless side: the coordinator of k0001.",
-        "At 3s: lose 10% of the messages on every link between nodes; "
-        "stop that when the load ends.",
-        "At 3s: stop a follower cleanly and start it again at once. "
+        "At 3s: drop 10% of the messages on every link between nodes; heal when the load ends.",
+        "At 3s: stop a follower cleanly and restart it immediately. "
         "Leaderless side: the same node.",
-        "At 4s: cut the links between n1 | n2, n3 | all others, "
-        "clients with their node; heal at 5s.",
+        "At 4s: partition the network into n1 | n2, n3 | all others "
+        "(clients stay with their node); heal at 5s.",
         "At 4.5s: delay messages by 10ms to 15ms on every link of the leader to other nodes; "
-        "stop that when the load ends. Leaderless side: a random node.",
-        "At 6s the load ends: everything is healed, the replicas have up to 5s to become equal, "
+        "heal when the load ends. Leaderless side: a random node.",
+        "At 6s the load ends: all faults are healed, the replicas have up to 5s to converge, "
         "and every key is read back.",
-        "Expected of the leader side: durability is valid.",
-        "Expected of the leaderless side: durability is valid.",
-        "Expected of the leader side: write outage after the fault is above 10ns and below 1.5s.",
-        "Expected of the leaderless side: durability is violated.",
+        "Expected on the leader side: durability is valid.",
+        "Expected on the leaderless side: durability is valid.",
+        "Expected on the leader side: write outage after the fault is above 10ns and below 1.5s.",
+        "Expected on the leaderless side: durability is violated.",
     ]
 
 
@@ -312,47 +320,55 @@ spares = 1
 [workload]
 arrival = { kind = "closed" }
 """
-TOLD = [
-    ('kind = "wipe"\ntarget = "all"', "kill all nodes and wipe the disk; start them again, empty,"),
+DESCRIPTIONS = [
+    (
+        'kind = "wipe"\ntarget = "all"',
+        "kill all nodes and wipe the disk; restart them without data",
+    ),
     ('kind = "join"', "start the spare node n6 and add it to the cluster."),
     ('kind = "leave"\ntarget = "follower"', "remove a follower from the cluster. Leaderless"),
-    ('kind = "replace"\ntarget = "n2"', "kill n2 for good and put n6 in its place."),
+    ('kind = "replace"\ntarget = "n2"', "kill n2 permanently and replace it with n6."),
     ('kind = "transfer"', "transfer the leadership. Leader side only."),
     (
         'kind = "partition"\nshape = "one-way"\ntarget = "leader"',
-        "cut the links to the leader, but not those from it, clients with their node; heal",
+        "drop all messages to the leader, but not those from it (clients stay with their node); "
+        "heal",
     ),
     (
         'kind = "partition"\nshape = "bridge"',
-        "cut the nodes into two halves that only one node in the middle reaches, clients with",
+        "partition the nodes into two halves, with one node in the middle connected to both "
+        "(clients",
     ),
-    ('kind = "bandwidth"\nbandwidth = "1.5MB/s"\ntarget = "n1"', "let 1.5MB/s pass on every link"),
+    (
+        'kind = "bandwidth"\nbandwidth = "1.5MB/s"\ntarget = "n1"',
+        "limit the bandwidth to 1.5MB/s on every link",
+    ),
     (
         'kind = "loss"\nloss = 0.1\ntarget = "c1"',
-        "lose 10% of the messages on every link of c1 to the",
+        "drop 10% of the messages on every link of c1 to the",
     ),
     (
         'kind = "clock"\noffset = "-2s"\nstrobe = "50ms"\ndrift_ppm = 10\ntarget = "n1,n2"',
-        "put the wall clock of n1, n2 2s behind, on and off every 50ms and let the clocks of",
+        "set the wall clock of n1, n2 2s behind, on and off every 50ms and make the clocks of",
     ),
     (
         'kind = "disk"\neffect = "lose-unsynced"\ntorn = true\ntarget = "minority-with-leader"',
-        "cut the power of a minority with the leader and lose what was not synced, a torn part",
+        "cut the power of a minority with the leader and discard unsynced writes, leaving a torn",
     ),
     (
         'kind = "disk"\neffect = "slow"\ndelay = "5ms"\ntarget = "n1"',
         "slow every sync of n1 by 5ms",
     ),
-    ('kind = "kill"\nside = "leaderless"\ntarget = "n1"', "kill n1 (SIGKILL); start it again when"),
+    ('kind = "kill"\nside = "leaderless"\ntarget = "n1"', "kill n1 (SIGKILL); restart it when"),
 ]
 
 
-@pytest.mark.parametrize(("table", "words"), TOLD)
-def test_every_kind_of_fault_can_be_told_in_words(table: str, words: str, tmp_path: Path) -> None:
+@pytest.mark.parametrize(("table", "expected"), DESCRIPTIONS)
+def test_every_kind_of_fault_can_be_described(table: str, expected: str, tmp_path: Path) -> None:
     raw = tomllib.loads(f'{FAULTS}[[fault]]\nat = "2s"\n{table}\n')
     plan = read_scenario(raw, "faults", "faults.toml").plan
-    (told,) = [each for each in describe(plan) if each.startswith("At 2s: ")]
-    assert told.startswith(f"At 2s: {words}"), told
-    warned = any(each.startswith("Careful: ") for each in describe(plan))
+    (sentence,) = [sentence for sentence in describe(plan) if sentence.startswith("At 2s: ")]
+    assert sentence.startswith(f"At 2s: {expected}"), sentence
+    warned = any(sentence.startswith("Warning: ") for sentence in describe(plan))
     assert warned == ("wipe" in table)
     assert written_and_read(plan, tmp_path) == plan

@@ -1,4 +1,4 @@
-"""Every mistake in a scenario is told, at once, in a line that says where and what would do."""
+"""All errors in a scenario are reported together, each with its location and a remedy."""
 
 import tomllib
 from collections.abc import Callable
@@ -17,16 +17,16 @@ from tests.support.scenarios import SOUND, problems
 FAULT = '[[fault]]\nkind = "kill"\nat = "2s"\ntarget = "n1"\n'
 
 
-def test_nothing_is_wrong_with_a_sound_scenario() -> None:
+def test_a_valid_scenario_has_no_errors() -> None:
     assert problems(SOUND) == []
     assert problems(SOUND + FAULT) == []
 
 
-def test_five_mistakes_give_five_lines(tmp_path: Path) -> None:
+def test_five_errors_give_five_lines(tmp_path: Path) -> None:
     path = tmp_path / "five.toml"
     path.write_text("""
-title = "Five mistakes"
-question = "Are they all told?"
+title = "Five errors"
+question = "Are they all reported?"
 [run]
 duration = 8
 [leaderless.dynamo]
@@ -48,7 +48,7 @@ target = "leader"
     assert caught.value.problems == (
         'five.toml: run.duration: 8 has no unit, write "8s" or "8ms"',
         "five.toml: leaderless.dynamo.w is 5, expected 1 to n = 3",
-        "five.toml: workload.mix: the shares sum to 1.1, expected 1",
+        "five.toml: workload.mix: the fractions sum to 1.1, expected 1",
         'five.toml: fault[1].tagret: unknown key; did you mean "target"?',
         'five.toml: fault[2].at: "-1s" is negative, expected 0s or more',
     )
@@ -64,7 +64,7 @@ FORM = [
     (replaced('title = "Sound"', 'title = ""'), "title: empty, expected text"),
     (replaced('title = "Sound"', "title = 3"), "title: 3 is a number, expected text"),
     (replaced('"8s"', "8"), 'run.duration: 8 has no unit, write "8s" or "8ms"'),
-    (replaced('"8s"', '"0s"'), 'run.duration: "0s" is no load at all, expected more than 0s'),
+    (replaced('"8s"', '"0s"'), 'run.duration: "0s" is too short, expected more than 0s'),
     (
         replaced('"1s"', '"8s"'),
         "run.warmup: 8s leaves nothing to measure, expected less than run.duration = 8s",
@@ -107,18 +107,18 @@ FORM = [
     ("run = 3\n" + SOUND.replace("[run]", "[workload.x]"), "run: 3 is a number, expected a table"),
     (
         SOUND + '[fault]\nkind = "kill"',
-        "fault: one table, write [[fault]] with double brackets",
+        "fault: expected a list of tables; write [[fault]] with double brackets",
     ),
     ('fault = ["x"]\n' + SOUND, 'fault[1]: "x" is text, expected a table'),
 ]
 
 
 @pytest.mark.parametrize(("text", "line"), FORM, ids=[line for _, line in FORM])
-def test_mistakes_of_form_are_told_in_plain_words(text: str, line: str) -> None:
+def test_schema_errors_are_reported_in_plain_english(text: str, line: str) -> None:
     found = problems(text)
     assert line in found
-    # A table in a wrong place, see "run = 3", brings along a key that is none.
-    assert len([each for each in found if "unknown key" not in each]) <= 1
+    # A misplaced table, as in the case "run = 3", also causes an unknown key.
+    assert len([problem for problem in found if "unknown key" not in problem]) <= 1
 
 
 YCSB_E = (
@@ -173,12 +173,12 @@ BACKENDS = [
 
 
 @pytest.mark.parametrize(("text", "line"), BACKENDS, ids=[line for _, line in BACKENDS])
-def test_settings_are_judged_by_their_backend(text: str, line: str) -> None:
+def test_settings_are_validated_by_their_backend(text: str, line: str) -> None:
     assert problems(SOUND + text) == [line]
 
 
-def test_what_stands_in_for_a_wrong_setting_is_not_blamed() -> None:
-    """w = 5 would fit n = 5, which is only missing its unit-less form: one mistake, one line."""
+def test_the_default_that_replaces_an_invalid_setting_causes_no_error() -> None:
+    """w = 5 would fit n = 5, which only has the wrong type, so w is not reported."""
     found = problems(SOUND + '[leaderless.dynamo]\nn = "5"\nw = 5\nheartbeat = 1')
     assert found == [
         'leaderless.dynamo.n: "5" is text, expected a whole number',
@@ -186,7 +186,7 @@ def test_what_stands_in_for_a_wrong_setting_is_not_blamed() -> None:
     ]
 
 
-def test_settings_that_wait_for_their_backend_are_judged_too(
+def test_settings_of_an_unselected_backend_are_validated_too(
     fake_raft: Callable[[str], Backend],
 ) -> None:
     text = SOUND + '[cluster]\nleader = "my.core:backend"\n[leader.raft]\nheartbeat = 3'
@@ -212,7 +212,7 @@ WORKLOAD = [
     ('kind = "ycsb-e"', YCSB_E),
     (
         'kind = "ycsb-a"\nmix = { get = 1.0 }',
-        "workload.mix: ycsb-a has its own mix, which is why it is called so",
+        "workload.mix: ycsb-a has a fixed mix; remove this key",
     ),
     (
         'kind = "set"\nmix = { put = 1.0 }',
@@ -220,10 +220,10 @@ WORKLOAD = [
     ),
     (
         'update = { leader = "put" }',
-        'workload.update: belongs to kind = "counter", "set", "append", "ycsb-f", "transfers" or '
-        '"on-call" only',
+        'workload.update: applies only to kind = "counter", "set", "append", "ycsb-f", '
+        '"transfers" or "on-call"',
     ),
-    ("mix = { get = 0.5, put = 0.4 }", "workload.mix: the shares sum to 0.9, expected 1"),
+    ("mix = { get = 0.5, put = 0.4 }", "workload.mix: the fractions sum to 0.9, expected 1"),
     ("mix = { get = 2 }", "workload.mix.get: 2 is too large, expected at most 1"),
     (
         "mix = { get = 0.5, putt = 0.5 }",
@@ -234,7 +234,7 @@ WORKLOAD = [
         'workload.placement: "spraed" is unknown, '
         'expected "spread" or a list of nodes such as ["n1", "n3"]',
     ),
-    ('placement = ["n1", "n9"]', 'workload.placement[2]: "n9" is no node, expected n1 to n5'),
+    ('placement = ["n1", "n9"]', 'workload.placement[2]: "n9" is not a node, expected n1 to n5'),
     ("placement = []", "workload.placement: empty, expected at least one node"),
     (
         'route = "follo"',
@@ -242,12 +242,12 @@ WORKLOAD = [
     ),
     (
         'consistency = { leader = { get = "quorum" } }',
-        'workload.consistency.leader.get: "quorum" is no level that raft offers a get, '
+        'workload.consistency.leader.get: "quorum" is not a consistency level for a get on raft, '
         'expected "lease", "linearizable" or "local"',
     ),
     (
         'consistency = { leader = { put = "local" } }',
-        'workload.consistency.leader.put: "local" is no level that raft offers a put, '
+        'workload.consistency.leader.put: "local" is not a consistency level for a put on raft, '
         'expected "linearizable"',
     ),
     (
@@ -265,13 +265,13 @@ WORKLOAD = [
     ),
     (
         "[[workload.operation]]",
-        'workload.operation: listed operations belong to kind = "explicit" only',
+        'workload.operation: listed operations require kind = "explicit"',
     ),
 ]
 
 
 @pytest.mark.parametrize(("text", "line"), WORKLOAD, ids=[line for _, line in WORKLOAD])
-def test_mistakes_in_the_workload_are_told(text: str, line: str) -> None:
+def test_errors_in_the_workload_are_reported(text: str, line: str) -> None:
     assert problems(SOUND + text) == [line]
 
 
@@ -296,7 +296,7 @@ ARRIVALS = [
     (
         ARRIVAL,
         'arrival = { kind = "closed", rate = "4/s" }',
-        'workload.arrival.rate: belongs to kind = "open" only',
+        'workload.arrival.rate: applies only to kind = "open"',
     ),
     (
         "{ count = 20 }",
@@ -306,13 +306,13 @@ ARRIVALS = [
     (
         "{ count = 20 }",
         "{ count = 20, theta = 0.9 }",
-        'workload.keys.theta: belongs to pick = "zipfian" or "latest" only',
+        'workload.keys.theta: applies only to pick = "zipfian" or "latest"',
     ),
 ]
 
 
 @pytest.mark.parametrize(("old", "new", "line"), ARRIVALS, ids=[line for *_, line in ARRIVALS])
-def test_mistakes_in_arrival_and_keys_are_told(old: str, new: str, line: str) -> None:
+def test_errors_in_arrival_and_keys_are_reported(old: str, new: str, line: str) -> None:
     assert problems(replaced(old, new)) == [line]
 
 
@@ -320,11 +320,14 @@ EXPLICIT = replaced(ARRIVAL, 'kind = "explicit"').replace("keys = { count = 20 }
 OPERATION = '[[workload.operation]]\nclient = "c1"\nkind = "put"\nkey = "k"\nvalue = "v"\n'
 OPERATIONS = [
     ("", "workload.operation: missing, expected at least one operation"),
-    (OPERATION.replace("c1", "c9"), '.client: "c9" is no client, expected c1 to c4'),
+    (OPERATION.replace("c1", "c9"), '.client: "c9" is not a client, expected c1 to c4'),
     (OPERATION.replace('key = "k"\n', ""), ".key: missing"),
-    (OPERATION.replace('value = "v"', ""), ".value: missing, expected what the put writes"),
-    (OPERATION.replace("put", "get"), ".value: belongs to no get"),
-    (OPERATION + 'expected = "u"', ".expected: belongs to compare-and-set only"),
+    (
+        OPERATION.replace('value = "v"', ""),
+        ".value: missing, expected the value that the put writes",
+    ),
+    (OPERATION.replace("put", "get"), ".value: does not apply to a get"),
+    (OPERATION + 'expected = "u"', ".expected: applies only to compare-and-set"),
     (
         OPERATION + 'at = "8s"',
         ".at: after the end of the load, expected less than run.duration",
@@ -333,7 +336,7 @@ OPERATIONS = [
 
 
 @pytest.mark.parametrize(("text", "line"), OPERATIONS, ids=[line for _, line in OPERATIONS])
-def test_mistakes_in_listed_operations_are_told(text: str, line: str) -> None:
+def test_errors_in_listed_operations_are_reported(text: str, line: str) -> None:
     path = "workload.operation[1]" if line.startswith(".") else ""
     assert problems(EXPLICIT + text) == [path + line]
 
@@ -341,8 +344,8 @@ def test_mistakes_in_listed_operations_are_told(text: str, line: str) -> None:
 def test_listed_operations_of_a_client_are_in_order_of_time() -> None:
     text = EXPLICIT + OPERATION + 'at = "2s"\n' + OPERATION + 'at = "1s"\n'
     assert problems(text) == [
-        "workload.operation[2].at: 1s is before the operation of c1 listed above it, "
-        "expected them in order"
+        "workload.operation[2].at: 1s is earlier than the previous operation of c1; "
+        "list them in time order"
     ]
 
 
@@ -358,8 +361,8 @@ def test_a_side_that_does_not_run_need_not_fit_the_nodes() -> None:
     assert problems(two.replace("[run]", '[run]\nside = "leader"')) == []
 
 
-def test_nothing_is_asked_of_a_side_that_does_not_run() -> None:
-    """Neither whether its system is there, nor what requests may ask of it."""
+def test_a_side_that_does_not_run_is_not_validated() -> None:
+    """Neither its backend nor its consistency levels are checked."""
     text = f"""{SOUND}[cluster]
 leaderless = "not_there"
 [leaderless.not_there]
@@ -373,15 +376,15 @@ get = "lease"
 
 def test_a_system_that_is_not_chosen_need_not_fit_the_nodes() -> None:
     text = f"{SOUND}[cluster]\nnodes = 2\nleaderless = 'like:riak'\n[leaderless.dynamo]\nn = 3\n"
-    assert not [each for each in problems(text) if each.startswith("leaderless.dynamo")]
+    assert not [problem for problem in problems(text) if problem.startswith("leaderless.dynamo")]
 
 
-def test_a_list_is_counted_from_one_as_people_do() -> None:
+def test_list_positions_in_errors_count_from_one() -> None:
     found = problems(SOUND + FAULT + FAULT.replace("n1", "n8"))
     assert [line.split(":")[0] for line in found] == ["fault[2].target"]
 
 
-def test_a_wrong_duration_of_the_run_blames_no_fault() -> None:
+def test_an_invalid_run_duration_causes_no_error_in_a_fault() -> None:
     assert problems(replaced('"8s"', "1") + FAULT) == [
         'run.duration: 1 has no unit, write "1s" or "1ms"'
     ]
@@ -403,7 +406,7 @@ def test_problems_come_in_the_order_of_the_sections() -> None:
     ]
 
 
-def test_what_is_left_of_a_broken_table_brings_no_second_complaint() -> None:
+def test_the_rest_of_an_invalid_table_causes_no_second_error() -> None:
     delay = SOUND + '[simulation.network]\ndelay = { kind = "exponential", floor = "1ms" }\n'
     variants = 'variant = [7, { name = "a", set = ["run.duration=5s"] }, { set = ["x=1"] }]\n'
 
@@ -416,7 +419,7 @@ def test_what_is_left_of_a_broken_table_brings_no_second_complaint() -> None:
         "variant[3].name: missing",
     ]
     assert problems(SOUND + '[variant]\nname = "a"\n') == [
-        "variant: one table, write [[variant]] with double brackets"
+        "variant: expected a list of tables; write [[variant]] with double brackets"
     ]
 
 
@@ -430,11 +433,11 @@ def test_what_is_left_of_a_broken_table_brings_no_second_complaint() -> None:
         ),
         (
             {"arrival": {"kind": "open", "rate": "200/s"}, "value_bytes": 1_000_000},
-            "workload.value_bytes: 2.0 GB of values in all, expected at most 1 GB",
+            "workload.value_bytes: 2.0 GB of values in total, expected at most 1 GB",
         ),
     ],
 )
-def test_a_load_that_no_machine_holds_is_refused_at_once(
+def test_a_workload_too_large_for_memory_is_refused_by_validation(
     workload: dict[str, object], problem: str
 ) -> None:
     raw = tomllib.loads(SOUND)

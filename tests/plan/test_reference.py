@@ -1,4 +1,4 @@
-"""What a person is told of every key of a scenario and every setting of a backend."""
+"""The reference of every scenario key and every backend setting."""
 
 import re
 import tomllib
@@ -25,28 +25,28 @@ PAGE = ROOT / "scenarios/README.md"
 BACKENDS = [load_backend(name) for name in installed_backends()]
 
 
-def everything_set(lines: str) -> dict[str, object]:
-    """Return the tables that these lines make once every example is in force."""
+def parse_with_examples(lines: str) -> dict[str, object]:
+    """Parse these lines with every example uncommented."""
     return tomllib.loads(re.sub(r"^# (?=\w+ = )", "", lines, flags=re.MULTILINE))
 
 
-def test_every_key_has_a_meaning_on_lines_of_less_than_100_columns() -> None:
+def test_every_key_has_a_description_on_lines_of_less_than_100_columns() -> None:
     for table in all_tables(BACKENDS):
         assert all(key.meaning for key in table.keys), table.path
         assert all(len(line) < 100 for line in table.lines()), table.path
 
 
-def test_every_default_and_every_example_is_as_a_scenario_may_have_it() -> None:
+def test_every_default_and_every_example_is_valid() -> None:
     lines = "\n".join(line for table in scenario_tables() for line in table.lines())
     problems = Problems("reference")
-    read_document(everything_set(lines), problems)
+    read_document(parse_with_examples(lines), problems)
     assert problems.lines() == []
 
 
 def test_the_settings_of_a_backend_are_its_defaults() -> None:
     def read(backend: Backend, lines: str) -> object:
         problems = Problems("reference")
-        table = everything_set(lines)[backend.family][backend.name]  # type: ignore[index]
+        table = parse_with_examples(lines)[backend.family][backend.name]  # type: ignore[index]
         settings = read_settings(backend, table, (), None, problems)
         assert problems.lines() == []
         return settings
@@ -54,25 +54,25 @@ def test_the_settings_of_a_backend_are_its_defaults() -> None:
     for backend in BACKENDS:
         text = "\n".join(backend_table(backend).lines())
         assert read(backend, text)
-        as_it_comes = re.sub("^# .*$", "", text, flags=re.MULTILINE)
-        assert read(backend, as_it_comes) == backend.settings_type()
+        defaults_only = re.sub("^# .*$", "", text, flags=re.MULTILINE)
+        assert read(backend, defaults_only) == backend.settings_type()
 
 
-def test_the_page_beside_the_scenarios_is_current() -> None:
-    made = CliRunner().invoke(main, ["settings", "--format", "md"]).stdout
-    assert made == PAGE.read_text(), "replication settings --format md > scenarios/README.md"
+def test_the_scenarios_readme_is_current() -> None:
+    generated = CliRunner().invoke(main, ["settings", "--format", "md"]).stdout
+    assert generated == PAGE.read_text(), "replication settings --format md > scenarios/README.md"
 
 
 def test_a_part_is_a_table_a_backend_or_a_key() -> None:
-    def told(*part: str) -> list[str]:
+    def settings_lines(*part: str) -> list[str]:
         return CliRunner().invoke(main, ["settings", *part]).output.splitlines()
 
-    assert told("raft")[0].startswith("[leader.raft]")
-    assert any(line.startswith("[workload.keys]") for line in told("workload"))
-    assert told("w")[1].startswith("w = 2")
-    assert told("write-p99")[1:] == ["write-p99  write latency, 99th percentile"]
-    assert told("p99") == ['nothing is called "p99"; did you mean "write-p99"?']
-    assert told("hartbeat") == ['nothing is called "hartbeat"; did you mean "heartbeat"?']
+    assert settings_lines("raft")[0].startswith("[leader.raft]")
+    assert any(line.startswith("[workload.keys]") for line in settings_lines("workload"))
+    assert settings_lines("w")[1].startswith("w = 2")
+    assert settings_lines("write-p99")[1:] == ["write-p99  write latency, 99th percentile"]
+    assert settings_lines("p99") == ['nothing is called "p99"; did you mean "write-p99"?']
+    assert settings_lines("hartbeat") == ['nothing is called "hartbeat"; did you mean "heartbeat"?']
 
 
 def test_every_path_that_a_message_may_name_is_known() -> None:
@@ -82,9 +82,9 @@ def test_every_path_that_a_message_may_name_is_known() -> None:
         assert found.keys[0].name in path.split(".")
 
 
-def test_the_measures_are_listed_with_what_they_mean() -> None:
-    told = CliRunner().invoke(main, ["settings", "measures"]).output
-    assert all(f"\n{each.name} " in told and each.label in told for each in MEASURES)
+def test_the_metrics_are_listed_with_their_labels() -> None:
+    output = CliRunner().invoke(main, ["settings", "measures"]).output
+    assert all(f"\n{metric.name} " in output and metric.label in output for metric in MEASURES)
     assert suggest_measure("lag") == "; did you mean 'replication-lag-p50'?"
     assert suggest_measure("zzz") == "; `replication settings measures` lists them"
     assert suggest_measure("p99") == "; did you mean 'write-p99'?"

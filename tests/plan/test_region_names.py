@@ -114,7 +114,7 @@ def test_a_client_listed_by_name_leaves_the_side_of_its_region() -> None:
 def test_total_loss_on_a_region_drops_the_same_links_as_its_partition() -> None:
     loss = resolved('kind = "loss", loss = "100%", target = "Frankfurt"')
     assert links(loss) == links(resolved('kind = "partition", target = "Frankfurt"'))
-    assert loss.words == "lose 100% of the messages on every link from or to Frankfurt"
+    assert loss.words == "drop 100% of the messages on every link from or to Frankfurt"
 
 
 def test_duplication_on_a_region_spares_clients_and_inner_links() -> None:
@@ -164,7 +164,7 @@ def test_the_description_names_the_region_and_counts_its_nodes() -> None:
             "no node is in",
         ),
         (shop('kind = "leave", target = "Dublin"'), '"Dublin" has 2 nodes, expected "n2" or "n5"'),
-        (shop(f'kind = "partition", target = {CITIES}'), "it includes every node"),
+        (shop(f'kind = "partition", target = {CITIES}'), "the target includes every node"),
         (shop('kind = "loss", loss = 0.1, target = "Paris"', '["Paris"]'), "no links to other"),
         (shop(f'kind = "partition", sides = [{CITIES}]'), "all nodes are on one side"),
         (shop('kind = "partition", sides = [["Dublin"], ["n5"]]'), '"n5" is on two sides'),

@@ -1,4 +1,4 @@
-"""Roles become nodes when a fault is due, on both sides the same ones where they are shared."""
+"""Roles are resolved to nodes when a fault is due; a shared target is the same on both sides."""
 
 from collections.abc import Mapping
 from dataclasses import replace
@@ -64,7 +64,7 @@ def fault(
     return PlannedFault(1, kind, 0, None, targets, shared, shape, sides)
 
 
-def cut(
+def partition_fault(
     shape: PartitionShape, target: str = "all", sides: tuple[tuple[str, ...], ...] = ()
 ) -> PlannedFault:
     return fault(target, FaultKind.PARTITION, shape, sides)
@@ -82,13 +82,13 @@ def test_a_named_node_is_that_node_on_both_sides() -> None:
     assert resolved(fault("n2"), LEADERLESS_VIEW, first).words == "kill n2"
 
 
-def test_the_leader_is_hit_and_the_other_side_loses_the_same_node() -> None:
+def test_the_leader_is_targeted_and_the_other_side_loses_the_same_node() -> None:
     first = resolved(fault("leader", FaultKind.PAUSE), LEADER_VIEW)
     assert first.nodes == ("n3",)
     assert first.words == "pause the leader (n3)"
     other = resolved(fault("leader", FaultKind.PAUSE), LEADERLESS_VIEW, first)
     assert other.nodes == ("n3",)
-    assert other.words == "pause n3 (on the other side the leader)"
+    assert other.words == "pause n3 (the leader in the other cluster)"
 
 
 def test_a_follower_is_never_the_leader_and_always_alive() -> None:
@@ -98,7 +98,7 @@ def test_a_follower_is_never_the_leader_and_always_alive() -> None:
     first = resolved(fault("follower"), seen)
     assert first.words == f"kill a follower ({first.nodes[0]})"
     other = resolved(fault("follower"), LEADERLESS_VIEW, first)
-    assert other.words == f"kill {first.nodes[0]} (on the other side a follower)"
+    assert other.words == f"kill {first.nodes[0]} (a follower in the other cluster)"
 
 
 def test_a_random_node_is_alive_and_the_same_for_the_same_seed() -> None:
@@ -107,10 +107,10 @@ def test_a_random_node_is_alive_and_the_same_for_the_same_seed() -> None:
     assert found == {("n3",), ("n4",), ("n5",)}
     first = resolved(fault("random"), seen, seed=4)
     assert first == resolved(fault("random"), seen, seed=4)
-    assert first.words == f"kill {first.nodes[0]} (drawn at random)"
+    assert first.words == f"kill {first.nodes[0]} (chosen at random)"
     other = resolved(fault("random"), LEADERLESS_VIEW, first, seed=99)
     assert other.nodes == first.nodes
-    assert other.words == f"kill {first.nodes[0]} (drawn at random on the other side)"
+    assert other.words == f"kill {first.nodes[0]} (chosen at random in the other cluster)"
 
 
 @pytest.mark.parametrize(
@@ -120,7 +120,7 @@ def test_a_leaderless_cluster_alone_draws_a_node_and_says_so(target: str, lacks:
     found = resolved(fault(target), LEADERLESS_VIEW)
     assert found.nodes[0] in NODES
     assert found.words == (
-        f"kill {found.nodes[0]} (drawn at random: a leaderless cluster has {lacks})"
+        f"kill {found.nodes[0]} (chosen at random: a leaderless cluster has {lacks})"
     )
 
 
@@ -151,10 +151,10 @@ def test_a_target_for_each_side_is_resolved_on_each_side() -> None:
     [
         ("leader", view(leader=None), "no leader is known"),
         ("leader", view(down=frozenset({"n3"})), "the last known leader, n3, is down"),
-        ("follower", view(leader=None), "no leader is known, so nobody is its follower"),
+        ("follower", view(leader=None), "no leader is known, so no follower can be chosen"),
         ("follower", view(down=frozenset(NODES) - {"n3"}), "no follower is alive"),
         ("random", view(down=frozenset(NODES)), "no node is alive"),
-        ("first-replica-of:k2", LEADERLESS_VIEW, "who holds k2 is not known"),
+        ("first-replica-of:k2", LEADERLESS_VIEW, "the replicas of k2 are not known"),
         (
             "coordinator-of:k1",
             replace(LEADERLESS_VIEW, alive=frozenset({"n1"})),
@@ -162,54 +162,54 @@ def test_a_target_for_each_side_is_resolved_on_each_side() -> None:
         ),
     ],
 )
-def test_a_role_that_nobody_plays_is_unresolvable(
-    target: str, seen: ClusterView, reason: str
-) -> None:
+def test_a_vacant_role_is_unresolvable(target: str, seen: ClusterView, reason: str) -> None:
     rng = Random(1)
     with pytest.raises(Unresolvable) as caught:
         resolve(fault(target), seen, rng)
     assert str(caught.value) == reason
-    # Asking again later must not depend on how often it was asked.
+    # A retry must not depend on the number of failed attempts.
     assert rng.random() == Random(1).random()
 
 
 def test_isolating_a_node_takes_its_clients_along() -> None:
-    found = resolved(cut(PartitionShape.ISOLATE, "leader"), LEADER_VIEW)
+    found = resolved(partition_fault(PartitionShape.ISOLATE, "leader"), LEADER_VIEW)
     assert found.nodes == ("n3",)
     assert found.sides == (
         ("n3", "c3"),
         ("n1", "n2", "n4", "n5", "c1", "c2", "c4", "c5", "c6", "c7"),
     )
     assert found.words == (
-        "cut the leader (n3) and client c3 off from n1, n2, n4, n5 "
+        "isolate the leader (n3) and client c3 from n1, n2, n4, n5 "
         "and clients c1, c2, c4, c5, c6, c7"
     )
 
 
 def test_the_minority_with_the_leader_is_as_large_as_a_minority_can_be() -> None:
-    found = resolved(cut(PartitionShape.MINORITY_WITH_LEADER, "leader"), LEADER_VIEW)
+    found = resolved(partition_fault(PartitionShape.MINORITY_WITH_LEADER, "leader"), LEADER_VIEW)
     assert found.nodes == ("n3", "n4")
     assert found.sides == (
         ("n3", "n4", "c3", "c4"),
         ("n1", "n2", "n5", "c1", "c2", "c5", "c6", "c7"),
     )
     assert found.words == (
-        "cut n3, n4 (with the leader (n3)) and clients c3, c4 off from n1, n2, n5 "
+        "isolate n3, n4 (with the leader (n3)) and clients c3, c4 from n1, n2, n5 "
         "and clients c1, c2, c5, c6, c7"
     )
-    other = resolved(cut(PartitionShape.MINORITY_WITH_LEADER, "leader"), LEADERLESS_VIEW, found)
+    other = resolved(
+        partition_fault(PartitionShape.MINORITY_WITH_LEADER, "leader"), LEADERLESS_VIEW, found
+    )
     assert (other.nodes, other.sides, other.links) == (found.nodes, found.sides, found.links)
-    assert other.words.startswith("cut n3, n4 and clients c3, c4 off from n1, n2, n5")
-    assert other.words.endswith("; n3 (on the other side the leader)")
+    assert other.words.startswith("isolate n3, n4 and clients c3, c4 from n1, n2, n5")
+    assert other.words.endswith("; n3 (the leader in the other cluster)")
 
 
 def test_there_is_no_minority_with_a_node_that_has_left() -> None:
     with pytest.raises(Unresolvable, match="n6 has left the cluster"):
-        resolve(cut(PartitionShape.MINORITY_WITH_LEADER, "n6"), LEADER_VIEW, Random(1))
+        resolve(partition_fault(PartitionShape.MINORITY_WITH_LEADER, "n6"), LEADER_VIEW, Random(1))
 
 
 def test_halves_leave_the_odd_node_in_the_second_half() -> None:
-    found = resolved(cut(PartitionShape.HALVES), LEADERLESS_VIEW)
+    found = resolved(partition_fault(PartitionShape.HALVES), LEADERLESS_VIEW)
     assert found.sides == (
         ("n1", "n2", "c1", "c2", "c6", "c7"),
         ("n3", "n4", "n5", "c3", "c4", "c5"),
@@ -218,7 +218,9 @@ def test_halves_leave_the_odd_node_in_the_second_half() -> None:
 
 
 def test_nodes_that_are_not_listed_make_one_more_side() -> None:
-    found = resolved(cut(PartitionShape.NODES, sides=(("n1",), ("n2", "c1"))), LEADER_VIEW)
+    found = resolved(
+        partition_fault(PartitionShape.NODES, sides=(("n1",), ("n2", "c1"))), LEADER_VIEW
+    )
     assert found.sides == (
         ("n1", "c6"),
         ("n2", "c1", "c2", "c7"),
@@ -226,22 +228,22 @@ def test_nodes_that_are_not_listed_make_one_more_side() -> None:
     )
     assert found.nodes == ("n1", "n2")
     assert found.words == (
-        "cut n1 and client c6; n2 and clients c1, c2, c7; n3, n4, n5 and clients c3, c4, c5 "
-        "off from each other"
+        "isolate n1 and client c6; n2 and clients c1, c2, c7; n3, n4, n5 and clients c3, c4, c5 "
+        "from each other"
     )
 
 
-def test_a_client_alone_can_be_cut_off() -> None:
-    found = resolved(cut(PartitionShape.NODES, sides=(("c2",),)), LEADER_VIEW)
+def test_a_client_alone_can_be_isolated() -> None:
+    found = resolved(partition_fault(PartitionShape.NODES, sides=(("c2",),)), LEADER_VIEW)
     assert found.sides[0] == ("c2",)
     assert {rule.source for rule in found.links if rule.destination == "c2"} == set(NODES)
     assert found.nodes == ()
-    assert found.words.startswith("cut client c2 off from n1")
+    assert found.words.startswith("isolate client c2 from n1")
 
 
-def test_where_no_side_has_a_majority_all_are_cut_off() -> None:
+def test_where_no_side_has_a_majority_all_nodes_are_isolated() -> None:
     found = resolved(
-        cut(PartitionShape.NODES, sides=(("n1", "n2"), ("n3", "n4"))), view(leader=None)
+        partition_fault(PartitionShape.NODES, sides=(("n1", "n2"), ("n3", "n4"))), view(leader=None)
     )
     assert found.nodes == NODES
 
@@ -265,28 +267,28 @@ def test_loss_on_all_links_names_every_ordered_pair_once() -> None:
     assert len(found.links) == len(set(found.links)) == 20
     assert {rule.loss for rule in found.links} == {0.25}
     assert found.nodes == NODES
-    assert found.words == "lose 25% of the messages on every link between nodes"
+    assert found.words == "drop 25% of the messages on every link between nodes"
 
 
-def test_a_crowd_of_clients_is_not_listed_in_full() -> None:
+def test_many_clients_are_not_listed_in_full() -> None:
     clients = {f"c{number}": "n1" for number in range(1, 31)}
-    found = resolved(cut(PartitionShape.HALVES), replace(LEADER_VIEW, clients=clients))
+    found = resolved(partition_fault(PartitionShape.HALVES), replace(LEADER_VIEW, clients=clients))
     assert found.words == (
-        "cut n1, n2 and clients c1, c2, c3 ... c30 (30 in all) off from n3, n4, n5"
+        "isolate n1, n2 and clients c1, c2, c3 ... c30 (30 in total) from n3, n4, n5"
     )
 
 
 def test_several_nodes_are_named_or_found_together() -> None:
     named = resolved(fault("n2, n5"), LEADER_VIEW)
     assert (named.nodes, named.words) == (("n2", "n5"), "kill n2, n5")
-    everybody = resolved(fault("all", FaultKind.PAUSE), LEADER_VIEW)
-    assert everybody.nodes == NODES
+    all_nodes = resolved(fault("all", FaultKind.PAUSE), LEADER_VIEW)
+    assert all_nodes.nodes == NODES
     minority = resolved(fault("minority-with-leader", FaultKind.WIPE), LEADER_VIEW)
     assert minority.nodes == ("n3", "n4")
     assert minority.words == "wipe the disk of n3, n4 (a minority with the leader n3)"
     other = resolved(fault("minority-with-leader", FaultKind.WIPE), LEADERLESS_VIEW, minority)
     assert other.nodes == ("n3", "n4")
-    assert other.words.endswith("n3, n4 (on the other side the leader and a minority with it)")
+    assert other.words.endswith("n3, n4 (a minority with the leader in the other cluster)")
 
 
 def test_a_clients_links_are_those_to_every_node() -> None:
@@ -294,12 +296,12 @@ def test_a_clients_links_are_those_to_every_node() -> None:
     pairs = {(rule.source, rule.destination) for rule in found.links}
     assert pairs == {pair for node in NODES for pair in (("c2", node), (node, "c2"))}
     assert found.nodes == ()
-    assert found.words == "lose 50% of the messages on every link of c2 to the nodes"
+    assert found.words == "drop 50% of the messages on every link of c2 to the nodes"
 
 
 @pytest.mark.parametrize("direction", Direction)
 def test_a_one_way_partition_cuts_one_direction_of_every_link(direction: Direction) -> None:
-    planned = replace(cut(PartitionShape.ONE_WAY, "leader"), direction=direction)
+    planned = replace(partition_fault(PartitionShape.ONE_WAY, "leader"), direction=direction)
     found = resolved(planned, LEADER_VIEW)
     here, there = found.sides
     assert here == ("n3", "c3")
@@ -309,29 +311,31 @@ def test_a_one_way_partition_cuts_one_direction_of_every_link(direction: Directi
     }
     if direction is Direction.INBOUND:
         crossing = {(other, one) for one, other in crossing}
-        assert found.words.startswith("cut one way: the leader (n3) and client c3 send, and hear ")
+        assert found.words.startswith(
+            "one-way partition: the leader (n3) and client c3 can send to "
+        )
     assert lost == crossing
 
 
 def test_a_bridge_is_reached_by_both_halves() -> None:
-    found = resolved(cut(PartitionShape.BRIDGE), LEADER_VIEW)
+    found = resolved(partition_fault(PartitionShape.BRIDGE), LEADER_VIEW)
     assert found.sides == (("n1", "n2", "c1", "c2", "c6", "c7"), ("n4", "n5", "c4", "c5"))
     touched = {name for rule in found.links for name in (rule.source, rule.destination)}
     assert not touched & {"n3", "c3"}
     assert found.words.endswith("; n3 reaches both")
-    led = resolved(cut(PartitionShape.BRIDGE, "leader"), view(leader="n1"))
+    led = resolved(partition_fault(PartitionShape.BRIDGE, "leader"), view(leader="n1"))
     assert led.words.endswith("; the leader (n1) reaches both")
 
 
 @pytest.mark.parametrize("size", range(3, 10))
-def test_in_a_ring_every_node_hears_a_majority_and_no_two_the_same(size: int) -> None:
+def test_in_a_ring_every_node_reaches_a_different_majority(size: int) -> None:
     nodes = tuple(f"n{number + 1}" for number in range(size))
     seen = replace(LEADER_VIEW, nodes=nodes, alive=frozenset(nodes), clients={"c1": "n1"})
-    found = resolved(cut(PartitionShape.MAJORITIES_RING), seen)
+    found = resolved(partition_fault(PartitionShape.MAJORITIES_RING), seen)
     lost = {(rule.source, rule.destination) for rule in found.links}
-    heard = {node: {each for each in nodes if (each, node) not in lost} for node in nodes}
-    assert all(len(each) == size // 2 + 1 and node in each for node, each in heard.items())
-    assert len({frozenset(each) for each in heard.values()}) == size
+    heard = {node: {sender for sender in nodes if (sender, node) not in lost} for node in nodes}
+    assert all(len(senders) == size // 2 + 1 and node in senders for node, senders in heard.items())
+    assert len({frozenset(senders) for senders in heard.values()}) == size
     assert {node for node in nodes if (node, "c1") not in lost} == heard["n1"]
 
 
@@ -352,26 +356,26 @@ def partitions(draw: st.DrawFn) -> tuple[PlannedFault, ClusterView]:
     shape = draw(st.sampled_from(DIVIDING))
     if shape is not PartitionShape.NODES:
         target = draw(st.sampled_from(["leader", "follower", "random", *nodes]))
-        return cut(shape, "all" if shape is PartitionShape.HALVES else target), seen
+        return partition_fault(shape, "all" if shape is PartitionShape.HALVES else target), seen
     names = draw(st.lists(st.sampled_from([*nodes, *clients]), unique=True, min_size=1))
     parts = draw(st.lists(st.integers(0, 2), min_size=len(names), max_size=len(names)))
     sides = (tuple(n for n, p in zip(names, parts, strict=True) if p == part) for part in range(3))
-    return cut(shape, sides=tuple(side for side in sides if side)), seen
+    return partition_fault(shape, sides=tuple(side for side in sides if side)), seen
 
 
 @given(partitions(), st.integers(0, 99))
-def test_a_partition_divides_everybody_and_cuts_exactly_what_crosses(
+def test_a_partition_assigns_every_endpoint_a_side_and_blocks_exactly_the_crossing_links(
     planned: tuple[PlannedFault, ClusterView], seed: int
 ) -> None:
     partition, seen = planned
     found = resolved(partition, seen, seed=seed)
-    everybody = [name for side in found.sides for name in side]
-    assert sorted(everybody) == sorted([*seen.nodes, *seen.clients])
+    endpoints = [name for side in found.sides for name in side]
+    assert sorted(endpoints) == sorted([*seen.nodes, *seen.clients])
     side_of = {name: number for number, side in enumerate(found.sides) for name in side}
     expected = {
         (one, other)
-        for one in everybody
-        for other in everybody
+        for one in endpoints
+        for other in endpoints
         if side_of[one] != side_of[other] and not {one, other} <= set(seen.clients)
     }
     cut_pairs = [(rule.source, rule.destination) for rule in found.links]
@@ -385,7 +389,7 @@ def test_a_partition_divides_everybody_and_cuts_exactly_what_crosses(
 
 
 def test_where_each_node_may_lead_some_keys_the_leader_is_one_that_does() -> None:
-    """A range of keys has a leader of its own, and a cluster with few of them has idle nodes."""
+    """Each key range has its own leader, so with few ranges some nodes lead nothing."""
     seen = replace(LEADER_VIEW, has_leader=False, leaders=frozenset(("n2", "n4")))
     for seed in range(20):
         leading = resolved(fault("leader"), seen, seed=seed)
@@ -393,4 +397,4 @@ def test_where_each_node_may_lead_some_keys_the_leader_is_one_that_does() -> Non
         assert "leads some of the keys" in leading.words
         assert resolved(fault("follower"), seen, seed=seed).nodes[0] not in ("n2", "n4")
     busy = replace(seen, leaders=frozenset(NODES))
-    assert "each node takes writes" in resolved(fault("leader"), busy).words
+    assert "every node accepts writes" in resolved(fault("leader"), busy).words

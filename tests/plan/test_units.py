@@ -1,4 +1,4 @@
-"""Durations and rates are a number and a unit, and whatever is not says what to write."""
+"""Durations and rates are a number and a unit; errors say what to write instead."""
 
 import pytest
 from hypothesis import given
@@ -30,7 +30,7 @@ def test_durations_are_exact(text: str, expected_ns: int) -> None:
 
 
 @pytest.mark.parametrize(
-    ("value", "words"),
+    ("value", "message"),
     [
         (5, '5 has no unit, write "5s" or "5ms"'),
         (2.5, '2.5 has no unit, write "2.5s" or "2.5ms"'),
@@ -45,10 +45,10 @@ def test_durations_are_exact(text: str, expected_ns: int) -> None:
         ("366d", '"366d" is too long, expected at most 365d'),
     ],
 )
-def test_a_wrong_duration_says_what_to_write(value: object, words: str) -> None:
+def test_a_wrong_duration_says_what_to_write(value: object, message: str) -> None:
     with pytest.raises(ValueError) as caught:
         duration_ns(value)
-    assert str(caught.value) == words
+    assert str(caught.value) == message
 
 
 @given(st.integers(0, DURATION_NS_MAX))
@@ -68,7 +68,7 @@ def test_a_duration_survives_being_written_and_read(value_ns: int) -> None:
         (20_000_000_000, "20s"),
     ],
 )
-def test_durations_are_written_as_people_do(value_ns: int, text: str) -> None:
+def test_durations_are_formatted_with_the_natural_unit(value_ns: int, text: str) -> None:
     assert duration_text(value_ns) == text
 
 
@@ -80,17 +80,17 @@ def test_rates_are_per_second() -> None:
 
 
 @pytest.mark.parametrize(
-    ("value", "words"),
+    ("value", "message"),
     [
         (400, '400 has no unit, write "400/s"'),
         ("400", '"400" is not a rate, expected text such as "400/s"'),
-        ("0/s", '"0/s" is out of range, expected more than 0 to "1000000/s"'),
-        ("-3/s", '"-3/s" is out of range, expected more than 0 to "1000000/s"'),
-        ("1.000/s", '"1.000/s" can mean two things, write "1/s" or "1000/s"'),
+        ("0/s", '"0/s" is out of range, expected more than 0 and at most "1000000/s"'),
+        ("-3/s", '"-3/s" is out of range, expected more than 0 and at most "1000000/s"'),
+        ("1.000/s", '"1.000/s" is ambiguous, write "1/s" or "1000/s"'),
         (None, 'None is not a rate, expected text such as "400/s"'),
     ],
 )
-def test_a_wrong_rate_says_what_to_write(value: object, words: str) -> None:
+def test_a_wrong_rate_says_what_to_write(value: object, message: str) -> None:
     with pytest.raises(ValueError) as caught:
         rate_per_s(value)
-    assert str(caught.value) == words
+    assert str(caught.value) == message

@@ -36,7 +36,7 @@ set = ["cluster.leaderless=like:scylladb"]
 """
 
 
-def written(folder: Path, text: str) -> str:
+def write_scenario(folder: Path, text: str) -> str:
     path = folder / "mine.toml"
     path.write_text(BASE + text)
     return str(path)
@@ -47,36 +47,38 @@ def settings(source: str, *overrides: str, family: Family = Family.LEADERLESS) -
 
 
 def test_a_model_takes_the_table_of_its_backend(tmp_path: Path) -> None:
-    path = written(tmp_path, SCYLLA + W3)
+    path = write_scenario(tmp_path, SCYLLA + W3)
     assert (settings(path).r, settings(path).w, settings(path).versions) == (1, 3, "lww")
     assert load_scenario(path).warnings == []
     assert settings(path, "cluster.leaderless=dynamo").w == 3
-    path = written(tmp_path, 'leader = "like:etcd"\n[leader.raft]\nelection_timeout_max = "5s"\n')
+    path = write_scenario(
+        tmp_path, 'leader = "like:etcd"\n[leader.raft]\nelection_timeout_max = "5s"\n'
+    )
     assert settings(path, family=Family.LEADER).election_timeout_max_ns == 5_000_000_000
 
 
 def test_the_table_of_the_model_wins_and_an_override_wins_over_both(tmp_path: Path) -> None:
-    path = written(tmp_path, SCYLLA + W3 + '[leaderless."like:scylladb"]\nw = 2\n')
+    path = write_scenario(tmp_path, SCYLLA + W3 + '[leaderless."like:scylladb"]\nw = 2\n')
     assert settings(path).w == 2
     assert settings(path, "leaderless.dynamo.w=1").w == 1
     assert settings("steady", "cluster.leaderless=like:riak", "leaderless.dynamo.w=3").w == 3
 
 
 def test_conditions_follow_the_table(tmp_path: Path) -> None:
-    path = written(tmp_path, SCYLLA + W3 + WHEN)
+    path = write_scenario(tmp_path, SCYLLA + W3 + WHEN)
     assert len(load_scenario(path).plan.expectations) == 1
     assert load_scenario(path, ["w=2"]).plan.expectations == ()
 
 
 def test_a_table_for_another_variant_leaves_the_model_alone(tmp_path: Path) -> None:
-    path = written(tmp_path, W3 + WHEN + VARIANTS)
+    path = write_scenario(tmp_path, W3 + WHEN + VARIANTS)
     assert (settings(f"{path}:ours").w, settings(f"{path}:model").w) == (3, 1)
     assert load_scenario(f"{path}:model", ["w=3"]).plan.expectations == ()
     assert load_scenario(path).warnings == load_scenario(f"{path}:model").warnings == []
 
 
 def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_path: Path) -> None:
-    scenario = load_scenario(written(tmp_path, W3), ["cluster.leaderless=like:scylladb"])
+    scenario = load_scenario(write_scenario(tmp_path, W3), ["cluster.leaderless=like:scylladb"])
     assert scenario.plan.backends[Family.LEADERLESS].settings.w == 1
     assert scenario.warnings == [
         "w in [leaderless.dynamo] has no effect: this run uses like:scylladb, which takes its "
@@ -96,20 +98,20 @@ def test_a_model_on_the_command_line_keeps_its_values_and_names_its_table(tmp_pa
         (["cluster.leader=multi_leader", "check_reads=true"], 'only with mode = "certified"'),
     ],
 )
-def test_a_setting_without_effect_is_named(
+def test_a_setting_without_effect_causes_a_warning(
     tmp_path: Path, overrides: list[str], reason: str
 ) -> None:
-    (warning,) = load_scenario(written(tmp_path, ""), overrides).warnings
+    (warning,) = load_scenario(write_scenario(tmp_path, ""), overrides).warnings
     assert warning.endswith(reason)
 
 
-def test_a_default_that_some_requests_use_is_not_named(tmp_path: Path) -> None:
+def test_a_default_that_some_requests_use_causes_no_warning(tmp_path: Path) -> None:
     overrides = ['consistency.leaderless={put="one"}', "workload.mix={put=0.5, delete=0.5}"]
-    assert load_scenario(written(tmp_path, W3), overrides).warnings == []
+    assert load_scenario(write_scenario(tmp_path, W3), overrides).warnings == []
 
 
 def test_a_side_that_is_left_out_warns_only_of_overrides(tmp_path: Path) -> None:
-    path = written(tmp_path, W3)
+    path = write_scenario(tmp_path, W3)
     assert load_scenario(path, [], ["leader"]).warnings == []
     (warning,) = load_scenario(path, ["r=1"], ["leader"]).warnings
     assert warning.startswith("r in [leaderless.dynamo] has no effect")
@@ -117,15 +119,15 @@ def test_a_side_that_is_left_out_warns_only_of_overrides(tmp_path: Path) -> None
 
 @pytest.mark.parametrize("command", ["validate", "show", "simulate"])
 def test_commands_print_the_warning(tmp_path: Path, command: str) -> None:
-    path = written(tmp_path, '[leader.primary_backup]\nmode = "async"\n')
+    path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "async"\n')
     options = ["-q", "--side", "leader", "--out", str(tmp_path)] if command == "simulate" else []
     result = CliRunner().invoke(main, [command, path, *options])
     assert result.exit_code == 0, result.output
     assert result.output.count("mode in [leader.primary_backup] has no effect") == 1
 
 
-def test_a_setting_that_one_run_of_a_sweep_uses_is_not_named(tmp_path: Path) -> None:
-    path = written(tmp_path, '[leader.primary_backup]\nmode = "sync"\n')
+def test_a_setting_that_one_run_of_a_sweep_uses_causes_no_warning(tmp_path: Path) -> None:
+    path = write_scenario(tmp_path, '[leader.primary_backup]\nmode = "sync"\n')
     options = ["--side", "leader", "--leader", "raft,primary_backup", "--workers", "1"]
     result = CliRunner().invoke(main, ["simulate", path, *options, "--out", str(tmp_path)])
     assert result.exit_code == 0, result.output

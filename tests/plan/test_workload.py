@@ -1,4 +1,4 @@
-"""What the clients are asked to do: drawn from the seed, spread as the formulas say."""
+"""Generated workloads are determined by the seed and follow their distributions."""
 
 import hashlib
 import json
@@ -47,37 +47,39 @@ def take(work: DrawnWorkload, count: int, client: int = 0, seed: int = 1) -> lis
     return list(islice(work.operations(seed, client, 10 * SECOND_NS), count))
 
 
-def what(operations: list[PlannedOperation]) -> list[tuple[str, str, str | None]]:
-    return [(each.kind, each.key, each.value) for each in operations]
+def contents(operations: list[PlannedOperation]) -> list[tuple[str, str, str | None]]:
+    return [(operation.kind, operation.key, operation.value) for operation in operations]
 
 
-def test_the_same_seed_asks_for_the_same() -> None:
+def test_the_same_seed_gives_the_same_operations() -> None:
     assert take(workload(), 200) == take(workload(), 200)
-    assert what(take(workload(), 200)) != what(take(workload(), 200, seed=2))
-    assert what(take(workload(), 200)) != what(take(workload(), 200, client=1))
+    assert contents(take(workload(), 200)) != contents(take(workload(), 200, seed=2))
+    assert contents(take(workload(), 200)) != contents(take(workload(), 200, client=1))
 
 
-def test_neither_clients_nor_rate_nor_duration_move_what_a_client_does() -> None:
+def test_neither_clients_nor_rate_nor_duration_change_the_operations_of_a_client() -> None:
     alone = take(workload(), 100)
     crowd = take(workload(clients=9, arrival=OpenArrival(90.0)), 100)
-    assert what(alone) == what(crowd)
+    assert contents(alone) == contents(crowd)
     short = list(workload(arrival=OpenArrival(40.0)).operations(1, 0, 2 * SECOND_NS))
     long = list(workload(arrival=OpenArrival(40.0)).operations(1, 0, 5 * SECOND_NS))
     assert short == long[: len(short)]
     assert len(long) > len(short) > 0
 
 
-def test_a_change_of_the_mix_does_not_move_the_keys() -> None:
+def test_a_change_of_the_mix_does_not_change_the_keys() -> None:
     other = DrawnWorkload(
         ((OperationKind.PUT, 1.0),), Keys(20), ClosedArrival(), 4, 16, with_context=True
     )
-    assert [each.key for each in take(other, 100)] == [each.key for each in take(workload(), 100)]
+    assert [operation.key for operation in take(other, 100)] == [
+        operation.key for operation in take(workload(), 100)
+    ]
 
 
-def test_the_first_operations_of_seed_1_are_these_for_ever() -> None:
-    """A stored plan asks for the same years later: only ``random()`` is drawn from."""
+def test_the_first_operations_of_seed_1_never_change() -> None:
+    """A stored plan must stay reproducible, so only ``random()`` is used."""
     work = workload(arrival=OpenArrival(100.0), keys=Keys(50, Pick.ZIPFIAN))
-    found = [(each.due_ns, each.kind.value, each.key) for each in take(work, 4)]
+    found = [(operation.due_ns, operation.kind.value, operation.key) for operation in take(work, 4)]
     assert found == GOLDEN
 
 
@@ -125,8 +127,8 @@ def plan_digest() -> str:
     )
     decided = [
         plan.to_json(),
-        [repr(each) for client in plan.clients for each in plan.operations(client.name)],
-        [repr(resolve(each, view, plan.fault_random(each))) for each in plan.faults],
+        [repr(operation) for client in plan.clients for operation in plan.operations(client.name)],
+        [repr(resolve(fault, view, plan.fault_random(fault))) for fault in plan.faults],
         [repr(step) for step in schedule(plan, Family.LEADER)],
         plan.keys(),
     ]
@@ -135,23 +137,29 @@ def plan_digest() -> str:
 
 def test_sequences_have_no_gaps_and_values_are_unique() -> None:
     work = workload()
-    operations = [each for client in range(4) for each in take(work, 300, client)]
+    operations = [operation for client in range(4) for operation in take(work, 300, client)]
     for client in range(4):
-        mine = [each for each in operations if each.client == f"c{client + 1}"]
-        assert [each.sequence for each in mine] == list(range(1, 301))
-    values = [each.value for each in operations if each.kind is OperationKind.PUT]
+        mine = [operation for operation in operations if operation.client == f"c{client + 1}"]
+        assert [operation.sequence for operation in mine] == list(range(1, 301))
+    values = [operation.value for operation in operations if operation.kind is OperationKind.PUT]
     assert len(values) > 400
     assert len(set(values)) == len(values)
     assert {len(value or "") for value in values} == {16}
 
 
-def test_values_say_who_wrote_them_and_are_never_cut() -> None:
-    writes = [each for each in take(workload(value_bytes=12), 50) if each.value is not None]
+def test_values_contain_their_write_id_and_are_never_truncated() -> None:
+    writes = [
+        operation for operation in take(workload(value_bytes=12), 50) if operation.value is not None
+    ]
     assert writes[0].value == f"c1-{writes[0].sequence}".ljust(12, ".")
-    tiny = [each for each in take(workload(value_bytes=0), 50) if each.value is not None]
+    tiny = [
+        operation for operation in take(workload(value_bytes=0), 50) if operation.value is not None
+    ]
     assert tiny[0].value == f"c1-{tiny[0].sequence}"
-    others = [each for each in take(workload(), 50) if each.kind is not OperationKind.PUT]
-    assert all(each.value is None for each in others)
+    others = [
+        operation for operation in take(workload(), 50) if operation.kind is not OperationKind.PUT
+    ]
+    assert all(operation.value is None for operation in others)
 
 
 def assert_shares(found: Counter[str], expected: dict[str, float]) -> None:
@@ -163,8 +171,8 @@ def assert_shares(found: Counter[str], expected: dict[str, float]) -> None:
         assert abs(found[name] - total * share) <= 5 * deviation + 1, name
 
 
-def test_the_mix_is_as_asked() -> None:
-    found = Counter(each.kind.value for each in take(workload(), 10_000))
+def test_the_mix_is_as_configured() -> None:
+    found = Counter(operation.kind.value for operation in take(workload(), 10_000))
     assert_shares(found, {kind.value: share for kind, share in MIX})
 
 
@@ -173,22 +181,22 @@ def test_zipfian_keys_follow_the_formula(theta: float) -> None:
     keys = Keys(30, Pick.ZIPFIAN, theta)
     total = sum(1 / rank**theta for rank in range(1, 31))
     expected = {f"k{rank:04d}": 1 / rank**theta / total for rank in range(1, 31)}
-    found = Counter(each.key for each in take(workload(keys=keys), 20_000))
+    found = Counter(operation.key for operation in take(workload(keys=keys), 20_000))
     assert_shares(found, expected)
 
 
-def test_uniform_keys_are_all_alike() -> None:
-    found = Counter(each.key for each in take(workload(), 20_000))
+def test_uniform_keys_are_equally_likely() -> None:
+    found = Counter(operation.key for operation in take(workload(), 20_000))
     assert_shares(found, {f"k{rank:04d}": 1 / 20 for rank in range(1, 21)})
 
 
 def test_a_hotspot_gets_its_share() -> None:
     keys = Keys(10, Pick.HOTSPOT, hot_keys=0.2, hot_operations=0.9)
-    found = Counter(each.key for each in take(workload(keys=keys), 10_000))
+    found = Counter(operation.key for operation in take(workload(keys=keys), 10_000))
     hot = dict.fromkeys(["k0001", "k0002"], 0.45)
     assert_shares(found, hot | {f"k{rank:04d}": 0.1 / 8 for rank in range(3, 11)})
     everything = Keys(3, Pick.HOTSPOT, hot_keys=1.0, hot_operations=0.5)
-    found = Counter(each.key for each in take(workload(keys=everything), 3_000))
+    found = Counter(operation.key for operation in take(workload(keys=everything), 3_000))
     assert_shares(found, {f"k{rank:04d}": 1 / 3 for rank in range(1, 4)})
 
 
@@ -198,9 +206,9 @@ def test_keys_are_named_by_rank() -> None:
 
 
 def dues(work: DrawnWorkload, client: int, seconds: int) -> list[int]:
-    found = [each.due_ns for each in work.operations(7, client, seconds * SECOND_NS)]
+    found = [operation.due_ns for operation in work.operations(7, client, seconds * SECOND_NS)]
     assert None not in found
-    return [each for each in found if each is not None]
+    return [due_ns for due_ns in found if due_ns is not None]
 
 
 def test_an_open_loop_keeps_its_rate_over_all_clients() -> None:
@@ -229,7 +237,7 @@ def test_constant_spacing_is_even_over_all_clients() -> None:
 
 
 def test_a_closed_loop_never_ends_and_has_no_times() -> None:
-    assert [each.due_ns for each in take(workload(), 1_000)] == [None] * 1_000
+    assert [operation.due_ns for operation in take(workload(), 1_000)] == [None] * 1_000
 
 
 def updates(
@@ -242,12 +250,12 @@ def updates(
 
 
 def test_an_update_is_a_read_and_the_write_that_builds_on_it() -> None:
-    made = list(islice(updates().operations(1, 1, SECOND_NS), 200))
-    assert [each.sequence for each in made] == list(range(1, 201)), "without gaps"
-    writes = [each for each in made if each.update is not None]
+    operations = list(islice(updates().operations(1, 1, SECOND_NS), 200))
+    assert [operation.sequence for operation in operations] == list(range(1, 201)), "without gaps"
+    writes = [operation for operation in operations if operation.update is not None]
     assert 50 < len(writes) < 80, "half of the rounds, two operations each"
     for write in writes:
-        before = made[write.sequence - 2]
+        before = operations[write.sequence - 2]
         assert (before.kind, before.key) == (OperationKind.GET, write.key)
         assert (write.kind, write.due_ns) == (OperationKind.PUT, None)
         assert write.value == f"c2-{write.sequence}", "the element names the write that adds it"
@@ -256,26 +264,28 @@ def test_an_update_is_a_read_and_the_write_that_builds_on_it() -> None:
     assert kinds == {"replace": "register", "count": "counter", "add": "set", "append": "append"}
 
 
-def test_the_open_loop_says_when_a_read_is_due_and_its_write_follows() -> None:
+def test_an_open_loop_schedules_the_read_and_its_write_follows() -> None:
     work = updates(share=1.0, arrival=OpenArrival(30.0, Spacing.CONSTANT))
-    made = list(work.operations(1, 0, SECOND_NS))
-    assert [each.due_ns for each in made[::2]] == [number * SECOND_NS // 10 for number in range(10)]
-    assert {each.due_ns for each in made[1::2]} == {None}
+    operations = list(work.operations(1, 0, SECOND_NS))
+    assert [operation.due_ns for operation in operations[::2]] == [
+        number * SECOND_NS // 10 for number in range(10)
+    ]
+    assert {operation.due_ns for operation in operations[1::2]} == {None}
 
 
 def test_latest_writes_in_turn_and_reads_what_was_written_last() -> None:
     keys = Keys(12, Pick.LATEST)
     work = DrawnWorkload(MIX[:2], keys, ClosedArrival(), 3, 4, with_context=True)
-    made = take(work, 3000, client=1)
-    written = [each.key for each in made if each.kind is OperationKind.PUT]
+    operations = take(work, 3000, client=1)
+    written = [operation.key for operation in operations if operation.kind is OperationKind.PUT]
     assert written[:5] == ["k0002", "k0005", "k0008", "k0011", "k0002"], "every third one is ours"
     newest, near, reads = 1, 0, 0
-    for each in made:
-        if each.kind is OperationKind.PUT:
+    for operation in operations:
+        if operation.kind is OperationKind.PUT:
             newest += 3
         else:
             reads += 1
-            distance = (newest - 1 - (int(each.key[1:]) - 1)) % 12
+            distance = (newest - 1 - (int(operation.key[1:]) - 1)) % 12
             near += distance < 3
     assert near > 0.5 * reads
 
@@ -294,14 +304,16 @@ def test_ycsb_workloads_have_their_mix_and_their_keys(kind: str) -> None:
     work: dict[str, object] = {"kind": kind, "arrival": {"kind": "closed"}, "clients": 2}
     raw = {"title": "t", "question": "q", "workload": work}
     plan = read_scenario(raw, "y", "y.toml").plan
-    made = list(islice(plan.operations("c1", Family.LEADER), 2000))
-    found = Counter(each.kind.value for each in made)
+    operations = list(islice(plan.operations("c1", Family.LEADER), 2000))
+    found = Counter(operation.kind.value for operation in operations)
     for name, share in YCSB[kind].items():
         assert abs(found[name] / 2000 - share) < 0.04
     assert set(found) == set(YCSB[kind])
-    assert {len(each.value) for each in made if each.value is not None} <= {1000}
+    assert {len(operation.value) for operation in operations if operation.value is not None} <= {
+        1000
+    }
     there = list(islice(plan.operations("c1", Family.LEADERLESS), 2000))
-    assert [each.key for each in there] == [each.key for each in made]
-    assert all(each.kind is not OperationKind.COMPARE_AND_SET for each in there)
-    (told,) = [line for line in describe(plan) if "keys" in line and line.startswith("For ")]
-    assert ("written in turn" if kind == "ycsb-d" else "zipfian") in told
+    assert [operation.key for operation in there] == [operation.key for operation in operations]
+    assert all(operation.kind is not OperationKind.COMPARE_AND_SET for operation in there)
+    (sentence,) = [line for line in describe(plan) if "keys" in line and line.startswith("For ")]
+    assert ("written round-robin" if kind == "ycsb-d" else "zipfian") in sentence

@@ -1,4 +1,4 @@
-"""Whole sides of runs on real processes, short ones."""
+"""Short runs of whole sides on real processes."""
 
 import asyncio
 import gc
@@ -41,9 +41,9 @@ def by_phase(history: History) -> dict[Phase, Counter[Outcome]]:
 
 @pytest.mark.long
 def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) -> None:
-    told: list[Progress] = []
+    reports: list[Progress] = []
     the_plan = plan({"kind": "kill", "target": "leader", "at": "400ms", "for": "500ms"})
-    histories = asyncio.run(execute_both(the_plan, tmp_path, told.append))
+    histories = asyncio.run(execute_both(the_plan, tmp_path, reports.append))
     leader, leaderless = histories[Family.LEADER], histories[Family.LEADERLESS]
     assert_nothing_left(tmp_path)
     for history in (leader, leaderless):
@@ -54,14 +54,14 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
         assert fault.injected_ns is not None
         assert fault.healed_ns is not None
         assert fault.injected_ns >= fault.planned_ns
-        assert any("signal 9" in words for words in fault.evidence)
-        assert any("serves again" in words for words in fault.evidence)
+        assert any("signal 9" in line for line in fault.evidence)
+        assert any("serves again" in line for line in fault.evidence)
         outcomes = by_phase(history)
         assert outcomes[Phase.FINAL] == {Outcome.OK: 10}, "every key is read back"
         assert outcomes[Phase.WARMUP][Outcome.OK] > 10
         assert outcomes[Phase.LOAD][Outcome.OK] > 50
         assert history.samples
-        assert {each.node for each in history.contents} == {"n1", "n2", "n3"}
+        assert {replica.node for replica in history.contents} == {"n1", "n2", "n3"}
         assert history.links.messages > 0
         assert set(history.node_cpu_seconds) == {"n1", "n2", "n3"}
         assert history.fdatasync_ns_p50 is not None
@@ -74,31 +74,37 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
         assert times[-1] < history.settle_end_ns + 10**10
     assert leader.faults[0].nodes == leaderless.faults[0].nodes
     moments = [
-        (each.faults[0].injected_ns or 0) - each.load_start_ns for each in (leader, leaderless)
+        (side_history.faults[0].injected_ns or 0) - side_history.load_start_ns
+        for side_history in (leader, leaderless)
     ]
     assert 0 <= moments[1] - moments[0] < 1_000_000_000, "as late as it was on the first side"
     planned = [
-        [(each.client, each.write_id, each.kind, each.key, each.value) for each in operations]
-        for operations in (_loaded(leader), _loaded(leaderless))
+        [
+            (operation.client, operation.write_id, operation.kind, operation.key, operation.value)
+            for operation in operations
+        ]
+        for operations in (_operations_of_c1(leader), _operations_of_c1(leaderless))
     ]
     both = min(map(len, planned))
     assert planned[0][:both] == planned[1][:both]
     assert leader.delays == leaderless.delays == {}, "quorums overlap: there is nothing to predict"
     assert read_history(tmp_path / "leaderless") == leaderless
-    stages = [each.stage for each in told if each.family is Family.LEADER]
+    stages = [report.stage for report in reports if report.family is Family.LEADER]
     assert list(dict.fromkeys(stages)) == [stage for stage in Stage if stage != Stage.PRELOADING]
 
 
 @pytest.mark.long
-def test_a_run_with_partial_quorums_knows_how_long_each_leg_takes(tmp_path: Path) -> None:
-    # Long enough for a machine that has a tenth of its time for this: probes come by the clock.
+def test_a_run_with_partial_quorums_measures_the_delay_of_each_leg(tmp_path: Path) -> None:
+    # Probes are sent on a timer; this is long enough even with a tenth of a CPU.
     the_plan = plan(duration="2s", dynamo={"r": 1, "w": 1})
     history = asyncio.run(execute(the_plan, Family.LEADERLESS, tmp_path)).history
     assert history.problems == []
     assert list(history.delays) == LEGS
     assert min(map(len, history.delays.values())) > 10
     lasted_ns = history.settle_end_ns + 10**10
-    assert all(0 <= each <= lasted_ns for found in history.delays.values() for each in found)
+    assert all(
+        0 <= delay_ns <= lasted_ns for found in history.delays.values() for delay_ns in found
+    )
     assert all(min(found) > 0 for found in history.delays.values())
     result = pbs(View(history))
     assert result is not None
@@ -106,22 +112,22 @@ def test_a_run_with_partial_quorums_knows_how_long_each_leg_takes(tmp_path: Path
     assert not result.note
 
 
-def _loaded(history: History) -> list[Any]:
+def _operations_of_c1(history: History) -> list[Any]:
     """Return the operations of one client in the order of the plan."""
-    mine = [each for each in history.operations if each.client == "c1"]
+    mine = [operation for operation in history.operations if operation.client == "c1"]
     return sorted(mine, key=lambda each: each.intended_ns)
 
 
 @pytest.mark.long
 def test_a_partition_leaves_evidence_on_both_kinds_of_links(tmp_path: Path) -> None:
-    cut = {
+    partition = {
         "kind": "partition",
         "shape": "isolate",
         "target": "leader",
         "at": "300ms",
         "for": "800ms",
     }
-    side = asyncio.run(execute(plan(cut), Family.LEADER, tmp_path))
+    side = asyncio.run(execute(plan(partition), Family.LEADER, tmp_path))
     assert_nothing_left(tmp_path)
     history = side.history
     assert history.problems == []
@@ -129,29 +135,29 @@ def test_a_partition_leaves_evidence_on_both_kinds_of_links(tmp_path: Path) -> N
     assert fault.effective, fault
     assert "between nodes" in fault.evidence[0]
     assert "between clients and nodes" in fault.evidence[0]
-    cut_off = [each for each in fault.sides if fault.nodes[0] in each]
-    assert cut_off
-    clients = [name for name in cut_off[0] if name in history.clients]
+    isolated_sides = [group for group in fault.sides if fault.nodes[0] in group]
+    assert isolated_sides
+    clients = [name for name in isolated_sides[0] if name in history.clients]
     assert clients, "the clients of the isolated node are on its side"
     during = [
-        each
-        for each in history.operations
-        if each.kind.is_write
-        and each.outcome is Outcome.OK
+        operation
+        for operation in history.operations
+        if operation.kind.is_write
+        and operation.outcome is Outcome.OK
         and fault.injected_ns is not None
         and fault.healed_ns is not None
-        and each.invoke_ns > fault.injected_ns
-        and (each.complete_ns or 0) < fault.healed_ns
+        and operation.invoke_ns > fault.injected_ns
+        and (operation.complete_ns or 0) < fault.healed_ns
     ]
-    assert not [each for each in during if each.client in clients]
+    assert not [operation for operation in during if operation.client in clients]
     assert side.resolved[1].nodes == tuple(fault.nodes)
 
 
 @pytest.mark.long
-def test_a_fault_begins_when_it_is_in_force_everywhere(
+def test_a_fault_begins_when_it_is_in_effect_on_every_node(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """Two halves of four nodes, cut slowly: neither half can acknowledge anything."""
+    """Four nodes are slowly partitioned into halves: neither half can acknowledge anything."""
     apply = Links._apply
 
     async def slowly(self: Links) -> list[Evidence]:
@@ -163,12 +169,12 @@ def test_a_fault_begins_when_it_is_in_force_everywhere(
     side = asyncio.run(execute(plan(halves, cluster={"nodes": 4}), Family.LEADER, tmp_path))
     view = View(side.history)
     assert acknowledged_by_fault(view) == {1: 0}
-    assert not inconclusive(view), "that nobody was served shows the fault"
+    assert not inconclusive(view), "the outage is evidence of the fault"
 
 
 @pytest.mark.long
-def test_a_fault_that_nobody_could_notice_is_not_effective(tmp_path: Path) -> None:
-    """Three nodes that are asked for nothing: loss on the links of an idle follower."""
+def test_a_fault_that_affects_no_message_is_not_effective(tmp_path: Path) -> None:
+    """The loss rate is so low that no message is dropped."""
     loss = {"kind": "loss", "loss": 1e-9, "target": "n1", "at": "200ms", "for": "300ms"}
     side = asyncio.run(execute(plan(loss, duration="700ms"), Family.LEADER, tmp_path))
     (fault,) = side.history.faults
@@ -178,18 +184,18 @@ def test_a_fault_that_nobody_could_notice_is_not_effective(tmp_path: Path) -> No
     assert "no message was dropped" in fault.problem
 
 
-def test_a_node_that_ends_unasked_breaks_the_run(tmp_path: Path) -> None:
+def test_an_unexpected_node_exit_fails_the_run(tmp_path: Path) -> None:
     long = plan(duration="2m")
 
     async def work() -> History:
-        running = asyncio.create_task(execute(long, Family.LEADER, tmp_path, tell=tell))
+        running = asyncio.create_task(execute(long, Family.LEADER, tmp_path, tell=on_progress))
         await loading.wait()
-        # The follower's store is fine; something else ends it.
+        # The follower's store is fine; it is killed from outside.
         os.kill(pids(tmp_path, "n2")[0], signal.SIGKILL)
         async with asyncio.timeout(60):
             return (await running).history
 
-    def tell(progress: Progress) -> None:
+    def on_progress(progress: Progress) -> None:
         if progress.stage is Stage.LOADING and progress.ok > 20:
             loading.set()
 
@@ -202,8 +208,8 @@ def test_a_node_that_ends_unasked_breaks_the_run(tmp_path: Path) -> None:
 
 
 @pytest.mark.long
-def test_members_come_and_go_and_a_wiped_node_begins_anew(tmp_path: Path) -> None:
-    """On a backend that agrees to whatever an operator asks."""
+def test_members_join_and_leave_and_a_wiped_node_restarts_empty(tmp_path: Path) -> None:
+    """The backend accepts every operator command."""
     faults: list[dict[str, Any]] = [
         {"kind": "join", "at": "200ms"},
         {"kind": "wipe", "target": ["n1", "n2"], "at": "600ms", "for": "300ms"},
@@ -218,21 +224,21 @@ def test_members_come_and_go_and_a_wiped_node_begins_anew(tmp_path: Path) -> Non
     assert_nothing_left(tmp_path)
     assert history.problems == []
     joined, wiped, killed, replaced, left = history.faults
-    for each in (joined, wiped, replaced, left):
-        assert each.effective, each
-    assert not any("serves again" in words for words in killed.evidence), "it was replaced"
-    assert replaced.words == "kill n3 for good and put n5 in its place"
-    assert any("answered: heard of replace_member" in words for words in replaced.evidence)
+    for fault in (joined, wiped, replaced, left):
+        assert fault.effective, fault
+    assert not any("serves again" in line for line in killed.evidence), "it was replaced"
+    assert replaced.words == "kill n3 permanently and replace it with n5"
+    assert any("answered: heard of replace_member" in line for line in replaced.evidence)
     assert joined.words == "add n4 to the cluster"
-    assert any(words.startswith("n4 serves as pid") for words in joined.evidence)
-    assert any("answered: heard of add_member" in words for words in joined.evidence)
-    assert sum("is gone" in words for words in wiped.evidence) == 2
-    assert sum("serves again" in words for words in wiped.evidence) == 2
-    assert any("answered: heard of remove_member" in words for words in left.evidence)
+    assert any(line.startswith("n4 serves as pid") for line in joined.evidence)
+    assert any("answered: heard of add_member" in line for line in joined.evidence)
+    assert sum("is gone" in line for line in wiped.evidence) == 2
+    assert sum("serves again" in line for line in wiped.evidence) == 2
+    assert any("answered: heard of remove_member" in line for line in left.evidence)
     assert history.nodes == ["n1", "n2", "n3", "n4", "n5"]
-    starts = [each for each in history.events if each.name == "node_started"]
-    assert sorted(each.node for each in starts) == ["n1", "n1", "n2", "n2", "n3", "n4", "n5"]
-    assert all(each.fields["recovered_records"] == 0 for each in starts)
+    starts = [event for event in history.events if event.name == "node_started"]
+    assert sorted(event.node for event in starts) == ["n1", "n1", "n2", "n2", "n3", "n4", "n5"]
+    assert all(event.fields["recovered_records"] == 0 for event in starts)
 
 
 RUNNER = """
@@ -241,12 +247,12 @@ from pathlib import Path
 sys.path.insert(0, {root!r})
 from tests.support.harness.short_runs import execute_both, plan
 
-def tell(progress):
+def on_progress(progress):
     print(progress.stage, progress.ok, flush=True)
 
 fault = dict({fault!r}, at="100ms")
-histories = asyncio.run(execute_both(plan(fault, duration="30s"), Path({folder!r}), tell))
-print(*histories, *(each.interrupted for each in histories.values()))
+histories = asyncio.run(execute_both(plan(fault, duration="30s"), Path({folder!r}), on_progress))
+print(*histories, *(history.interrupted for history in histories.values()))
 """
 
 
@@ -275,7 +281,7 @@ def test_ctrl_c_heals_stops_and_keeps_what_was_recorded(
     runner.send_signal(signal.SIGINT)
     output, errors = runner.communicate(timeout=60)
     assert runner.returncode == 0, errors
-    assert output.splitlines()[-1] == "leader True", "the other side is not begun"
+    assert output.splitlines()[-1] == "leader True", "the other side is not started"
     assert_nothing_left(tmp_path)
     history = read_history(tmp_path / "leader")
     assert history.interrupted
@@ -288,7 +294,7 @@ def test_ctrl_c_heals_stops_and_keeps_what_was_recorded(
 def test_the_garbage_is_collected_before_the_start_of_the_load_is_fixed(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """That takes a second in a large process, and the first operations were late by it."""
+    """A collection takes a second in a large process, which would delay the first operations."""
     order: list[str] = []
     soon_ns = Timers.soon_ns
 

@@ -15,7 +15,7 @@ pytestmark = pytest.mark.processes
 
 
 @pytest.mark.long
-def test_every_fault_of_links_counts_what_it_did(tmp_path: Path) -> None:
+def test_every_link_fault_counts_the_affected_messages(tmp_path: Path) -> None:
     window = {"at": "200ms", "for": "900ms"}
     faults = [
         {"kind": "jitter", "target": "all", "jitter": "2ms", **window},
@@ -30,14 +30,14 @@ def test_every_fault_of_links_counts_what_it_did(tmp_path: Path) -> None:
     verbs = ("delayed", "duplicated", "reordered", "throttled", "dropped")
     for found, verb in zip(history.faults, verbs, strict=True):
         assert found.effective, found
-        (words,) = found.evidence
-        assert f" {verb} on " in words
+        (line,) = found.evidence
+        assert f" {verb} on " in line
     assert "between clients and nodes" in history.faults[-1].evidence[0]
 
 
 @pytest.mark.long
-def test_clocks_and_disks_go_wrong_and_are_put_right_again(tmp_path: Path) -> None:
-    """Every node has something else; the one whose disk is full ends, and comes back."""
+def test_clock_and_disk_faults_are_injected_and_healed(tmp_path: Path) -> None:
+    """Each node gets different faults; the one whose disk is full exits and is restarted."""
     window = {"at": "200ms", "for": "700ms"}
     faults = [
         {"kind": "clock", "target": "n1", "offset": "-2s", **window},
@@ -52,22 +52,22 @@ def test_clocks_and_disks_go_wrong_and_are_put_right_again(tmp_path: Path) -> No
     assert history.problems == []
     for found in history.faults:
         assert found.effective, found
-    offset, drift, slow, stall, full = (each.evidence for each in history.faults)
+    offset, drift, slow, stall, full = (fault.evidence for fault in history.faults)
     assert "behind now" in offset[0]
     assert offset[-1].endswith(" again")
     assert "ahead" in drift[-1] or "behind" in drift[-1]
     assert "syncs of n1 took 5ms longer" in slow[0]
-    assert "syncs of n2 were stuck" in stall[0]
+    assert "syncs of n2 were blocked" in stall[0]
     assert "n3 ended by exit code 71 (the operating system refused a write)" in full[0]
     assert "n3 serves again" in full[1]
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("kind", ["answering", "silent"])
-def test_a_node_comes_back_that_is_still_ending_when_its_disk_has_room(
+def test_a_node_that_is_still_exiting_when_its_full_disk_heals_is_restarted(
     kind: str, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    """It was taken for one that goes on, and nobody started it again."""
+    """The node must not be treated as one that survived the fault."""
     wait = Cluster.wait_for_failure
 
     async def let_go(self: Cluster, node: str) -> None:
@@ -86,7 +86,7 @@ def test_a_node_comes_back_that_is_still_ending_when_its_disk_has_room(
 
 
 @pytest.mark.long
-def test_power_loss_takes_what_was_not_synced(tmp_path: Path) -> None:
+def test_power_loss_discards_unsynced_writes(tmp_path: Path) -> None:
     lose = {"kind": "disk", "effect": "lose-unsynced", "target": "n1", "at": "700ms", "for": "1ms"}
     cluster = {"nodes": 3, "leaderless": "tests.support.harness.echo_core:backend", "sync": "off"}
     history = asyncio.run(execute(plan(lose, cluster=cluster), Family.LEADERLESS, tmp_path)).history
@@ -98,6 +98,6 @@ def test_power_loss_takes_what_was_not_synced(tmp_path: Path) -> None:
     assert "n1 lost 0 bytes" not in lost.evidence[0]
     assert "signal 9" in lost.evidence[1]
     assert "serves again" in lost.evidence[2]
-    starts = [each for each in history.events if each.name == "node_started"]
-    recovered = [each.fields["recovered_records"] for each in starts if each.node == "n1"]
+    starts = [event for event in history.events if event.name == "node_started"]
+    recovered = [event.fields["recovered_records"] for event in starts if event.node == "n1"]
     assert recovered == [0, 0]

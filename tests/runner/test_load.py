@@ -1,4 +1,4 @@
-"""The load driver, its timer and its wires, on a target that is no cluster."""
+"""The load driver, its timers and its client links, on a fake target."""
 
 import asyncio
 from collections.abc import Callable, Iterator
@@ -23,18 +23,18 @@ TIMEOUT_NS = 200 * MILLISECOND_NS
 Answer = StorageResponse | OperationError | None  # None: silence
 
 
-class Instant:
-    """A target that answers in the same turn, or is not connected, or says nothing."""
+class InstantTarget:
+    """A target that answers in the same turn, or is not connected, or never responds."""
 
     def __init__(self, answer: Callable[[Attempt], Answer] | None = None) -> None:
         self.answer = answer or (lambda _: storage_pb2.PutResponse())
         self.connected = True
-        self.asked: list[str] = []
+        self.contacted: list[str] = []
 
     def submit(self, attempt: Attempt, sink: Sink) -> bool:
         if not self.connected:
             return False
-        self.asked.append(attempt.node)
+        self.contacted.append(attempt.node)
         answer = self.answer(attempt)
         if answer is not None:
             asyncio.get_running_loop().call_soon(sink.answered, attempt, answer)
@@ -47,7 +47,7 @@ def planned(client: str, dues_ns: list[int | None]) -> Iterator[PlannedOperation
 
 
 def drive(
-    target: Instant,
+    target: InstantTarget,
     dues_ns: dict[str, list[int | None]],
     duration_ns: int = 100 * MILLISECOND_NS,
     rules: tuple[LinkRule, ...] = (),
@@ -73,8 +73,8 @@ def drive(
             async with asyncio.timeout(60):
                 await driver.run(
                     [
-                        (each, planned(each.client.name, dues_ns[each.client.name]))
-                        for each in sessions
+                        (session, planned(session.client.name, dues_ns[session.client.name]))
+                        for session in sessions
                     ],
                     window,
                 )
@@ -85,20 +85,20 @@ def drive(
     return asyncio.run(work())
 
 
-def struck(driver: Driver, what: str) -> dict[tuple[str, str], int]:
+def affected_counts(driver: Driver, effect: str) -> dict[tuple[str, str], int]:
     """Return how many messages were dropped or delayed, by link."""
     assert isinstance(driver.target, ClientLinks)
-    return {link: getattr(gate, what) for link, gate in driver.target.gates.items()}
+    return {link: getattr(gate, effect) for link, gate in driver.target.gates.items()}
 
 
-def test_moments_come_in_order_and_never_early() -> None:
+def test_timers_fire_in_order_and_never_early() -> None:
     async def work() -> list[tuple[int, int]]:
         timers = Timers()
         start_ns = timers.now_ns()
-        came: list[tuple[int, int]] = []
+        fired: list[tuple[int, int]] = []
 
         def note(due_ms: int) -> None:
-            came.append((due_ms, (timers.now_ns() - start_ns) // MILLISECOND_NS))
+            fired.append((due_ms, (timers.now_ns() - start_ns) // MILLISECOND_NS))
             if due_ms == 0:  # set while others are being called, and due before those that wait
                 timers.at(start_ns + 5 * MILLISECOND_NS, partial(note, 5))
 
@@ -106,11 +106,11 @@ def test_moments_come_in_order_and_never_early() -> None:
             timers.at(start_ns + due_ms * MILLISECOND_NS, partial(note, due_ms))
         await timers.sleep_until(start_ns + 40 * MILLISECOND_NS)
         timers.close()
-        return came
+        return fired
 
-    came = asyncio.run(work())
-    assert [due_ms for due_ms, _ in came] == [-5, 0, 5, 10, 10, 20, 30]
-    assert all(now_ms >= due_ms for due_ms, now_ms in came)
+    fired = asyncio.run(work())
+    assert [due_ms for due_ms, _ in fired] == [-5, 0, 5, 10, 10, 20, 30]
+    assert all(now_ms >= due_ms for due_ms, now_ms in fired)
 
 
 def test_a_failing_call_does_not_stop_the_timer() -> None:
@@ -128,22 +128,22 @@ def test_a_failing_call_does_not_stop_the_timer() -> None:
 
 def test_latency_counts_from_the_intended_start_while_the_client_is_stalled() -> None:
     answers: Iterator[Answer] = iter([None, *[storage_pb2.PutResponse()] * 9])
-    dues = [0, *[each * 10 * MILLISECOND_NS for each in range(10, 19)]]
-    driver = drive(Instant(lambda _: next(answers)), {"c1": list(dues)}, 300 * MILLISECOND_NS)
+    dues = [0, *[step * 10 * MILLISECOND_NS for step in range(10, 19)]]
+    driver = drive(InstantTarget(lambda _: next(answers)), {"c1": list(dues)}, 300 * MILLISECOND_NS)
     operations = driver.operations
-    assert [each.outcome for each in operations] == [Outcome.UNKNOWN] + [Outcome.OK] * 9
-    assert [each.intended_ns - operations[0].intended_ns for each in operations] == dues
+    assert [operation.outcome for operation in operations] == [Outcome.UNKNOWN] + [Outcome.OK] * 9
+    assert [operation.intended_ns - operations[0].intended_ns for operation in operations] == dues
     late = operations[1]
     assert late.complete_ns is not None
     # It was due 100 ms after the first one, which took 200 ms to time out.
     assert late.complete_ns - late.intended_ns >= TIMEOUT_NS - 100 * MILLISECOND_NS
     assert late.invoke_ns >= operations[0].intended_ns + TIMEOUT_NS
-    assert len(driver.lags_ns) == 0 or max(driver.lags_ns) < TIMEOUT_NS, "that is no lag of ours"
+    assert len(driver.lags_ns) == 0 or max(driver.lags_ns) < TIMEOUT_NS, "a stall is not send lag"
 
 
-def test_what_the_client_was_too_busy_for_is_counted() -> None:
+def test_operations_that_a_busy_client_never_sent_are_counted() -> None:
     driver = drive(
-        Instant(lambda _: None),
+        InstantTarget(lambda _: None),
         {"c1": [0, 10 * MILLISECOND_NS, 20 * MILLISECOND_NS, 90 * MILLISECOND_NS]},
         50 * MILLISECOND_NS,
     )
@@ -152,30 +152,31 @@ def test_what_the_client_was_too_busy_for_is_counted() -> None:
     assert (report.planned, report.sent) == (3, 1)
 
 
-def test_a_closed_loop_goes_on_as_soon_as_it_can_until_the_end() -> None:
-    driver = drive(Instant(), {"c1": [None] * 10_000, "c2": [None] * 5}, 50 * MILLISECOND_NS)
+def test_a_closed_loop_sends_without_pausing_until_the_end() -> None:
+    driver = drive(InstantTarget(), {"c1": [None] * 10_000, "c2": [None] * 5}, 50 * MILLISECOND_NS)
     by_client = {
-        name: sum(each.client == name for each in driver.operations) for name in ("c1", "c2")
+        name: sum(operation.client == name for operation in driver.operations)
+        for name in ("c1", "c2")
     }
     assert by_client["c2"] == 5
     assert by_client["c1"] > by_client["c2"]
-    assert sorted(each.index for each in driver.operations) == list(
+    assert sorted(operation.index for operation in driver.operations) == list(
         range(1, len(driver.operations) + 1)
     )
 
 
-def test_a_closed_loop_thinks_and_rests_after_refusals() -> None:
+def test_a_closed_loop_waits_for_think_time_and_backs_off_after_refusals() -> None:
     thinking = drive(
-        Instant(), {"c1": [None] * 1000}, 100 * MILLISECOND_NS, think_ns=20 * MILLISECOND_NS
+        InstantTarget(), {"c1": [None] * 1000}, 100 * MILLISECOND_NS, think_ns=20 * MILLISECOND_NS
     )
     assert 1 <= len(thinking.operations) <= 6
-    refused = drive(Instant(lambda _: NotLeader("n2", 1)), {"c1": [None] * 1000})
-    assert {each.outcome for each in refused.operations} == {Outcome.FAIL}
+    refused = drive(InstantTarget(lambda _: NotLeader("n2", 1)), {"c1": [None] * 1000})
+    assert {operation.outcome for operation in refused.operations} == {Outcome.FAIL}
     assert 1 <= len(refused.operations) <= 6
 
 
 def test_a_node_that_is_not_connected_is_a_definite_failure() -> None:
-    target = Instant()
+    target = InstantTarget()
     target.connected = False
     driver = drive(target, {"c1": [0]})
     (operation,) = driver.operations
@@ -186,15 +187,19 @@ def test_a_node_that_is_not_connected_is_a_definite_failure() -> None:
     ("rule", "arrives"),
     [(LinkRule("c1", "n1", loss=1.0), False), (LinkRule("n1", "c1", loss=1.0), True)],
 )
-def test_a_partition_between_client_and_node_is_silence(rule: LinkRule, arrives: bool) -> None:
-    target = Instant()
+def test_a_partition_between_client_and_node_causes_a_timeout(
+    rule: LinkRule, arrives: bool
+) -> None:
+    target = InstantTarget()
     driver = drive(target, {"c1": [0], "c2": [0]}, rules=(rule,))
-    by_client: dict[str, Operation] = {each.client: each for each in driver.operations}
+    by_client: dict[str, Operation] = {
+        operation.client: operation for operation in driver.operations
+    }
     assert by_client["c2"].outcome is Outcome.OK
-    cut_off = by_client["c1"]
-    assert (cut_off.outcome, cut_off.error) == (Outcome.UNKNOWN, "Indefinite")
-    assert len(target.asked) == 1 + arrives
-    assert struck(driver, "dropped") == {(rule.source, rule.destination): 1}
+    isolated = by_client["c1"]
+    assert (isolated.outcome, isolated.error) == (Outcome.UNKNOWN, "Indefinite")
+    assert len(target.contacted) == 1 + arrives
+    assert affected_counts(driver, "dropped") == {(rule.source, rule.destination): 1}
 
 
 def test_delay_between_client_and_node_is_added_both_ways() -> None:
@@ -202,25 +207,25 @@ def test_delay_between_client_and_node_is_added_both_ways() -> None:
         LinkRule("c1", "n1", delay_ns=20 * MILLISECOND_NS),
         LinkRule("n1", "c1", delay_ns=30 * MILLISECOND_NS),
     )
-    driver = drive(Instant(), {"c1": [0]}, rules=rules)
+    driver = drive(InstantTarget(), {"c1": [0]}, rules=rules)
     (operation,) = driver.operations
     assert operation.complete_ns is not None
     assert operation.complete_ns - operation.invoke_ns >= 50 * MILLISECOND_NS
-    assert struck(driver, "delayed") == {("c1", "n1"): 1, ("n1", "c1"): 1}
+    assert affected_counts(driver, "delayed") == {("c1", "n1"): 1, ("n1", "c1"): 1}
 
 
-def test_a_mistake_of_ours_ends_the_load_and_is_told() -> None:
+def test_an_internal_error_ends_the_load_and_is_raised() -> None:
     def broken(_: Attempt) -> Answer:
         raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
-        drive(Instant(broken), {"c1": [0]})
+        drive(InstantTarget(broken), {"c1": [0]})
 
 
-def test_a_load_that_is_cut_short_keeps_what_was_on_its_way() -> None:
+def test_a_cancelled_load_records_the_operations_in_flight() -> None:
     async def work() -> list[Operation]:
         timers = Timers()
-        driver = Driver(ClientLinks(Instant(lambda _: None), timers, Random(1)))
+        driver = Driver(ClientLinks(InstantTarget(lambda _: None), timers, Random(1)))
         one = Session(PlannedClient("c1", "n1", Route.FOLLOW), Family.LEADER, NODES, 10**10)
         window = Window(timers.now_ns(), timers.now_ns() + 10**10, Phase.LOAD)
         load = asyncio.create_task(driver.run([(one, planned("c1", [0, 1]))], window))
@@ -235,7 +240,10 @@ def test_a_load_that_is_cut_short_keeps_what_was_on_its_way() -> None:
     assert (operation.outcome, operation.complete_ns) == (Outcome.UNKNOWN, None)
 
 
-def test_warm_up_is_judged_by_the_intended_start() -> None:
+def test_warm_up_is_determined_by_the_intended_start() -> None:
     window = Window(1000, 9000, Phase.LOAD, measure_start_ns=2000)
-    assert [window.phase_at(each) for each in (1999, 2000)] == [Phase.WARMUP, Phase.LOAD]
+    assert [window.phase_at(intended_ns) for intended_ns in (1999, 2000)] == [
+        Phase.WARMUP,
+        Phase.LOAD,
+    ]
     assert Window(0, None, Phase.FINAL).phase_at(0) is Phase.FINAL

@@ -1,4 +1,4 @@
-"""Whom a fault strikes while the cluster has no leader, or takes its time to name it."""
+"""Resolving a fault's target while the cluster has no leader, or is slow to report it."""
 
 import asyncio
 from collections.abc import Iterable
@@ -16,8 +16,8 @@ from replication.system import System
 from replication.v1 import control_pb2, event_pb2
 
 
-class Slow:
-    """A cluster whose nodes need ``answer_s`` to say who leads, which somebody does ``from_s``."""
+class SlowCluster:
+    """A cluster that answers status requests in ``answer_s``; n2 is leader after ``from_s``."""
 
     def __init__(self, answer_s: float, from_s: float) -> None:
         self.clock = Timers()
@@ -47,7 +47,7 @@ class Slow:
     [(0.4, 0, "1s", ["n2"]), (0, 0.3, "1s", ["n2"]), (0, 0.3, "100ms", None)],
     ids=["busy", "slow election", "over before"],
 )
-def test_a_leader_that_is_late_is_waited_for(
+def test_the_nemesis_waits_for_a_late_leader(
     answer_s: float,
     from_s: float,
     lasts: str,
@@ -59,7 +59,7 @@ def test_a_leader_that_is_late_is_waited_for(
     plan = load_scenario("real-crash", overrides).plan
 
     async def resolve() -> tuple[list[str] | None, str | None]:
-        system = Slow(answer_s, from_s)
+        system = SlowCluster(answer_s, from_s)
         nemesis = Nemesis(
             plan, Family.LEADER, True, cast(System, system), cast(Links, None), earlier={}
         )

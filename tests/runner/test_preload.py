@@ -145,4 +145,4 @@ def test_too_much_data_is_refused_by_validation() -> None:
     (keys,) = problems(scenario("", keys=10_001))
     assert keys.startswith("workload.preload: 10,001 keys are too many to preload, the limit is")
     (size,) = problems(scenario("value_bytes = 20_000", keys=10_000))
-    assert size.startswith("workload.preload: 200.0 MB are too much to preload")
+    assert size.startswith("workload.preload: 200.0 MB is too much to preload")

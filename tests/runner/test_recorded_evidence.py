@@ -1,4 +1,4 @@
-"""What a run writes down: link faults and their evidence, convergence, counters, events."""
+"""The records of a run: link faults and their evidence, convergence, counters, events."""
 
 import asyncio
 import json
@@ -24,38 +24,38 @@ NODES = ("n1", "n2", "n3")
 
 
 class FakeSystem:
-    """Remembers the link rules in force, and counts as it is told to."""
+    """Stores the active link rules, and returns preset message counts."""
 
     def __init__(self) -> None:
         self.rules: list[LinkRule] = []
-        self.said: list[Evidence] = []
+        self.evidence: list[Evidence] = []
         self.counts: Counter[tuple[str, str, str]] = Counter()
 
     async def set_links(self, rules: list[LinkRule]) -> list[Evidence]:
         self.rules = rules
-        return self.said
+        return self.evidence
 
     async def struck(self, verb: str, links: list[Link]) -> dict[Link, int]:
         return {link: self.counts[verb, *link] for link in links}
 
 
-async def strike(links: Links, number: int, *rules: LinkRule) -> tuple[Course, list[Evidence]]:
-    """Put a fault in force; return what heals it, and where the evidence will be."""
+async def inject(links: Links, number: int, *rules: LinkRule) -> tuple[Course, list[Evidence]]:
+    """Inject a link fault; return its handler and the list that collects its evidence."""
     evidence: list[Evidence] = []
     course = links.strike(number, rules, lambda *seen: evidence.extend(seen))
     await anext(course)
     return course, evidence
 
 
-def test_healing_one_fault_leaves_the_others_in_force() -> None:
+def test_healing_one_fault_leaves_the_others_active() -> None:
     cut = (LinkRule("n1", "n2", loss=1.0), LinkRule("c1", "n2", loss=1.0))
     slow = (LinkRule("n1", "n3", delay_ns=5), LinkRule("n3", "n1", delay_ns=5))
 
     async def work() -> list[Evidence]:
         system: Any = FakeSystem()
         links = Links(system, ["c1"])
-        first, cut_off = await strike(links, 1, *cut)
-        second, delayed = await strike(links, 2, *slow)
+        first, cut_off = await inject(links, 1, *cut)
+        second, delayed = await inject(links, 2, *slow)
         assert system.rules == [*cut, *slow]
         system.counts += Counter({("dropped", "n1", "n2"): 9, ("dropped", "c1", "n2"): 1})
         system.counts += Counter({("delayed", "n1", "n3"): 40})
@@ -68,18 +68,18 @@ def test_healing_one_fault_leaves_the_others_in_force() -> None:
     assert asyncio.run(work()) == [
         Evidence(
             "9 messages between nodes and 1 between clients and nodes dropped on 2 of 2 links "
-            "(n1 to n2 9, c1 to n2 1)",
+            "(n1 to n2: 9, c1 to n2: 1)",
             True,
         ),
-        Evidence("40 messages between nodes delayed on 1 of 2 links (n1 to n3 40)", True),
+        Evidence("40 messages between nodes delayed on 1 of 2 links (n1 to n3: 40)", True),
     ]
 
 
-def test_a_fault_that_met_no_message_is_no_evidence() -> None:
+def test_a_fault_that_affected_no_message_is_not_effective() -> None:
     async def work() -> list[Evidence]:
         system: Any = FakeSystem()
         system.counts["dropped", "n1", "n2"] = 100  # by an earlier fault
-        course, evidence = await strike(Links(system, []), 1, LinkRule("n1", "n2", loss=1.0))
+        course, evidence = await inject(Links(system, []), 1, LinkRule("n1", "n2", loss=1.0))
         await anext(course, None)
         return evidence
 
@@ -99,7 +99,7 @@ class FakeControl:
 
 
 class FakeCluster:
-    """As much of a cluster as link faults need."""
+    """The parts of a cluster that link faults need."""
 
     def __init__(self) -> None:
         self.control = FakeControl()
@@ -115,33 +115,35 @@ def link_faults(cluster: FakeCluster) -> LinkFaults:
     return LinkFaults(fake)
 
 
-def told(cluster: FakeCluster, node: str) -> set[tuple[str, bool, float]]:
-    return {(each.peer, each.inbound, each.loss) for each in cluster.control.faults[node]}
+def faults_on(cluster: FakeCluster, node: str) -> set[tuple[str, bool, float]]:
+    return {(fault.peer, fault.inbound, fault.loss) for fault in cluster.control.faults[node]}
 
 
-def test_a_cut_is_enforced_at_both_ends_and_partial_loss_at_its_source() -> None:
+def test_a_partition_is_enforced_at_both_ends_and_partial_loss_at_its_source() -> None:
     cluster = FakeCluster()
     rules = [
         *(LinkRule("n1", "n2", loss=1.0), LinkRule("c1", "n2", loss=1.0)),
         LinkRule("n3", "n2", loss=0.5),
     ]
     asyncio.run(link_faults(cluster).set_rules(rules))
-    assert told(cluster, "n1") == {("n2", False, 1.0)}
-    assert told(cluster, "n2") == {("n1", True, 1.0)}, "half of the rest is lost once, not twice"
-    assert told(cluster, "n3") == {("n2", False, 0.5)}
+    assert faults_on(cluster, "n1") == {("n2", False, 1.0)}
+    assert faults_on(cluster, "n2") == {("n1", True, 1.0)}, (
+        "half of the rest is lost once, not twice"
+    )
+    assert faults_on(cluster, "n3") == {("n2", False, 0.5)}
 
 
-def test_nodes_that_were_away_learn_what_they_have_missed() -> None:
+def test_nodes_that_were_down_get_the_current_link_faults() -> None:
     cluster = FakeCluster()
     links = link_faults(cluster)
 
     async def work() -> None:
         cluster.down = {"n1"}
         await links.set_rules([LinkRule("n1", "n2", loss=1.0)])
-        assert told(cluster, "n1") == set()
+        assert faults_on(cluster, "n1") == set()
         cluster.down = set()
         await links.renew("n1", started=False)
-        assert told(cluster, "n1") == {("n2", False, 1.0)}
+        assert faults_on(cluster, "n1") == {("n2", False, 1.0)}
         calls = len(cluster.control.calls)
         await links.renew("n1", started=False)
         assert len(cluster.control.calls) == calls, "it knows already"
@@ -151,67 +153,72 @@ def test_nodes_that_were_away_learn_what_they_have_missed() -> None:
         await links.set_rules([])
         cluster.down = set()
         await links.renew("n1", started=False)
-        assert told(cluster, "n1") == set()
+        assert faults_on(cluster, "n1") == set()
 
     asyncio.run(work())
 
 
 def versions(*sequences: int) -> list[storage_pb2.Version]:
     return [
-        storage_pb2.Version(write_id=storage_pb2.WriteId(client_id="c1", sequence=each))
-        for each in sequences
+        storage_pb2.Version(write_id=storage_pb2.WriteId(client_id="c1", sequence=sequence))
+        for sequence in sequences
     ]
 
 
-def held(key: str, owners: str, *sequences: int) -> control_pb2.KeyContents:
+def key_contents(key: str, owners: str, *sequences: int) -> control_pb2.KeyContents:
     return control_pb2.KeyContents(key=key, owners=owners.split(), versions=versions(*sequences))
 
 
 def test_replicas_are_equal_when_all_owners_hold_the_same_writes() -> None:
     equal = sample(
         {
-            "n1": [held("a", "n1 n2", 1, 2), held("b", "n2 n3", 9)],
-            "n2": [held("a", "n1 n2", 2, 1), held("b", "n2 n3", 3)],
-            "n3": [held("b", "n2 n3", 3)],
+            "n1": [key_contents("a", "n1 n2", 1, 2), key_contents("b", "n2 n3", 9)],
+            "n2": [key_contents("a", "n1 n2", 2, 1), key_contents("b", "n2 n3", 3)],
+            "n3": [key_contents("b", "n2 n3", 3)],
         },
         5,
     )
     assert (equal.time_ns, equal.keys, equal.differing) == (5, 2, []), "n1 does not own b"
-    missing = sample({"n1": [held("a", "n1 n2", 1)], "n2": [], "n3": []}, 5)
+    missing = sample({"n1": [key_contents("a", "n1 n2", 1)], "n2": [], "n3": []}, 5)
     assert missing.differing == ["a"]
-    silent = sample({"n1": [held("a", "n1 n2", 1)], "n2": None, "n3": []}, 5)
+    silent = sample({"n1": [key_contents("a", "n1 n2", 1)], "n2": None, "n3": []}, 5)
     assert (silent.differing, silent.unreachable) == (["a"], ["n2"])
 
 
-def test_what_a_stand_in_is_still_to_bring_is_waited_for() -> None:
-    """Seed 21000927 of storm: what one stand-in alone had acknowledged was not there yet."""
-    kept = held("a", "n1 n2", 2)
-    kept.stand_in = True
-    owners = {"n1": [held("a", "n1 n2", 1)], "n2": [held("a", "n1 n2", 1)]}
-    assert sample({**owners, "n3": [kept]}, 5).differing == ["a"]
-    assert sample({**owners, "n3": [kept]}, 5, absent_differ=False).differing == []
-    brought = {"n1": [held("a", "n1 n2", 1, 2)], "n2": [held("a", "n1 n2", 2, 1)]}
-    assert sample({**brought, "n3": [kept]}, 5).differing == []
-    own_and_kept = {**owners, "n2": [held("a", "n1 n2", 1), kept]}
-    assert sample(own_and_kept, 5).differing == ["a"], "n2 owns it since it stood in"
-    assert [each.owner for each in replica_contents({"n2": own_and_kept["n2"]})] == [True, False]
+def test_replicas_differ_while_a_fallback_node_has_an_undelivered_write() -> None:
+    """Seed 21000927 of storm: an acknowledged write was only on one fallback node."""
+    hinted = key_contents("a", "n1 n2", 2)
+    hinted.stand_in = True
+    owners = {"n1": [key_contents("a", "n1 n2", 1)], "n2": [key_contents("a", "n1 n2", 1)]}
+    assert sample({**owners, "n3": [hinted]}, 5).differing == ["a"]
+    assert sample({**owners, "n3": [hinted]}, 5, absent_differ=False).differing == []
+    delivered = {"n1": [key_contents("a", "n1 n2", 1, 2)], "n2": [key_contents("a", "n1 n2", 2, 1)]}
+    assert sample({**delivered, "n3": [hinted]}, 5).differing == []
+    owned_and_hinted = {**owners, "n2": [key_contents("a", "n1 n2", 1), hinted]}
+    assert sample(owned_and_hinted, 5).differing == ["a"], (
+        "n2 became an owner after it stored the hint"
+    )
+    assert [replica.owner for replica in replica_contents({"n2": owned_and_hinted["n2"]})] == [
+        True,
+        False,
+    ]
 
 
 def test_contents_name_owners_and_carry_no_values() -> None:
-    contents = replica_contents({"n1": [held("a", "n2", 4)], "n2": None})
+    contents = replica_contents({"n1": [key_contents("a", "n2", 4)], "n2": None})
     (only,) = contents
     assert (only.node, only.key, only.owner) == ("n1", "a", False)
-    assert [(each.write_id, each.value) for each in only.versions] == [("c1:4", None)]
+    assert [(version.write_id, version.value) for version in only.versions] == [("c1:4", None)]
 
 
-class Settling:
-    """Two nodes whose contents follow a script, on a clock that goes on by each look at it."""
+class ScriptedCluster:
+    """Two nodes whose contents follow a script, with a clock that advances on each sample."""
 
     def __init__(self, script: Iterable[Mapping[str, list[control_pb2.KeyContents]]]) -> None:
         self.clock = self
         self.script = iter(script)
         self.now = 0
-        self.whole_at = 0  # when it serves in full
+        self.serving_at = 0  # when it serves in full
 
     def now_ns(self) -> int:
         return self.now
@@ -220,13 +227,13 @@ class Settling:
         return True
 
     async def missing(self, _: object) -> str:
-        return "" if self.now >= self.whole_at else "nobody leads"
+        return "" if self.now >= self.serving_at else "no leader"
 
     async def contents(self, node: str) -> list[control_pb2.KeyContents]:
         if node == "n1":
-            self.held = next(self.script)
+            self.current = next(self.script)
             self.now += 1
-        return self.held[node]
+        return self.current[node]
 
 
 def settled_after(system: Any, limit_ns: int, left: Sequence[str] = ()) -> list[int]:
@@ -235,34 +242,34 @@ def settled_after(system: Any, limit_ns: int, left: Sequence[str] = ()) -> list[
     operator = Operator(system, ["n1", "n2"], {})
     operator.ran += left
     asyncio.run(settle(system, operator, 1_000, limit_ns, samples))
-    return [len(each.differing) for each in samples]
+    return [len(comparison.differing) for comparison in samples]
 
 
-DIFFERENT = {"n1": [held("a", "n1 n2", 1)], "n2": []}
-EQUAL = {"n1": [held("a", "n1 n2", 1)], "n2": [held("a", "n1 n2", 1)]}
+DIFFERENT = {"n1": [key_contents("a", "n1 n2", 1)], "n2": []}
+EQUAL = {"n1": [key_contents("a", "n1 n2", 1)], "n2": [key_contents("a", "n1 n2", 1)]}
 
 
 def test_settling_ends_when_replicas_were_equal_twice_in_a_row() -> None:
     script = [DIFFERENT, EQUAL, DIFFERENT, EQUAL, EQUAL, DIFFERENT]
-    assert settled_after(Settling(script), 100) == [1, 0, 1, 0, 0]
-    assert len(settled_after(Settling(script), 0)) == 1, "one sample is always taken"
+    assert settled_after(ScriptedCluster(script), 100) == [1, 0, 1, 0, 0]
+    assert len(settled_after(ScriptedCluster(script), 0)) == 1, "one sample is always taken"
 
 
-def test_settling_waits_for_what_a_node_that_left_has_to_hand_over() -> None:
-    kept = held("a", "n1 n2", 2)
-    kept.stand_in = True
-    handed_over = {node: [held("a", "n1 n2", 1, 2)] for node in ("n1", "n2", "n3")}
-    script = [{**EQUAL, "n3": [kept]}] * 3 + [handed_over] * 3
-    assert settled_after(Settling(script), 100, left=["n3"]) == [1, 1, 1, 0, 0]
+def test_settling_waits_until_a_former_member_has_handed_off_its_data() -> None:
+    hinted = key_contents("a", "n1 n2", 2)
+    hinted.stand_in = True
+    handed_over = {node: [key_contents("a", "n1 n2", 1, 2)] for node in ("n1", "n2", "n3")}
+    script = [{**EQUAL, "n3": [hinted]}] * 3 + [handed_over] * 3
+    assert settled_after(ScriptedCluster(script), 100, left=["n3"]) == [1, 1, 1, 0, 0]
 
 
 def test_the_time_to_settle_begins_when_the_cluster_serves() -> None:
-    system = Settling([EQUAL, EQUAL, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT])
-    system.whole_at = 4
+    system = ScriptedCluster([EQUAL, EQUAL, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT, DIFFERENT])
+    system.serving_at = 4
     assert settled_after(system, 2) == [0, 0, 1, 1, 1, 1]
 
 
-def test_counters_of_all_lives_of_a_node_are_added() -> None:
+def test_counters_are_summed_across_restarts_of_a_node() -> None:
     ledger = Ledger()
 
     def seen(pid: int, count: int) -> dict[str, control_pb2.StatusResponse]:
@@ -286,7 +293,7 @@ def test_events_of_all_nodes_are_put_on_the_clock_of_the_run(tmp_path: Path) -> 
         line = json.dumps({"t": moment, "node": node, "event": "role_changed", "term": 3})
         (tmp_path / node / "events.jsonl").write_text(line + '\n{"t": 4')  # cut short by a kill
     events = read_events(tmp_path, NODES, 150)
-    assert [(each.time_ns, each.node, each.name) for each in events] == [
+    assert [(event.time_ns, event.node, event.name) for event in events] == [
         (50, "n2", "role_changed"),
         (150, "n1", "role_changed"),
     ]
@@ -311,7 +318,7 @@ def test_the_disk_is_measured_and_left_clean(tmp_path: Path) -> None:
     assert not list(tmp_path.iterdir())
 
 
-def test_a_node_that_refuses_a_link_fault_is_not_overlooked() -> None:
+def test_a_node_that_refuses_a_link_fault_raises_an_error() -> None:
     cluster = FakeCluster()
 
     async def refuse(node: str, _request: Any) -> None:

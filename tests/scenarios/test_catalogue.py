@@ -1,4 +1,4 @@
-"""The scenarios that are shipped: each can be planned, says what it asks, and is short enough."""
+"""The scenarios that are shipped: each can be planned, states its question, and is short enough."""
 
 import tomllib
 from functools import cache
@@ -18,7 +18,7 @@ from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from tests.support.paths import ROOT
 
-NAMES = [each.name for each in list_scenarios()]
+NAMES = [summary.name for summary in list_scenarios()]
 SECONDS_MAX = 12  # of load and settling, per side: both sides together stay under half a minute
 
 
@@ -34,7 +34,7 @@ def planned(name: str, *overrides: str) -> Plan:
     )
 
 
-def test_every_promised_scenario_is_there() -> None:
+def test_every_documented_scenario_exists() -> None:
     assert {
         "flaky-network",
         "async-loses-writes",
@@ -85,7 +85,7 @@ def test_every_promised_scenario_is_there() -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_plans_and_expects_only_what_the_analysis_finds(name: str) -> None:
+def test_each_scenario_is_valid_and_expects_only_known_checks_and_metrics(name: str) -> None:
     plan = planned(name)
     assert plan.expectations
     assert plan.question.endswith("?")
@@ -93,14 +93,14 @@ def test_it_plans_and_expects_only_what_the_analysis_finds(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_what_it_measures_has_words(name: str) -> None:
+def test_every_expected_metric_has_a_label(name: str) -> None:
     expected = tomllib.loads(find_scenario(name).read_text())["expect"]
-    measures = [each["measure"] for each in expected if "measure" in each]
-    assert not [each for each in measures if measure_words(each) == each]
+    measures = [table["measure"] for table in expected if "measure" in table]
+    assert not [metric for metric in measures if measure_words(metric) == metric]
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_begins_with_the_question_and_the_verdict_of_each_side(name: str) -> None:
+def test_each_scenario_begins_with_the_question_and_the_verdict_of_each_side(name: str) -> None:
     text = find_scenario(name).read_text()
     comment = text.partition("\n\n")[0]
     assert comment.startswith("# ")
@@ -110,11 +110,11 @@ def test_it_begins_with_the_question_and_the_verdict_of_each_side(name: str) -> 
 
 
 @pytest.mark.parametrize("name", NAMES)
-def test_it_is_short_and_its_faults_leave_time_to_recover(name: str) -> None:
+def test_each_scenario_is_short_and_its_faults_leave_time_to_recover(name: str) -> None:
     plan = planned(name)
     timing = plan.timing
-    real = any(load_backend(each.path).engine for each in plan.backends.values())
-    seconds = 40 if real or name.startswith("real-") else SECONDS_MAX  # they take their time
+    real = any(load_backend(choice.path).engine for choice in plan.backends.values())
+    seconds = 40 if real or name.startswith("real-") else SECONDS_MAX  # real databases are slow
     assert timing.duration_ns + timing.settle_ns <= seconds * 1_000_000_000
     for fault in plan.faults:
         assert fault.at_ns >= timing.warmup_ns + 1_000_000_000
@@ -132,12 +132,12 @@ def test_it_is_short_and_its_faults_leave_time_to_recover(name: str) -> None:
         (["w=2", "r=2", "versions=lww"], set()),
     ],
 )
-def test_split_writers_expects_of_each_variant_what_it_can_give(
+def test_split_writers_has_expectations_that_match_its_settings(
     settings: list[str], expected: set[str]
 ) -> None:
-    overrides = [f"leaderless.dynamo.{each}" for each in settings]
+    overrides = [f"leaderless.dynamo.{setting}" for setting in settings]
     expectations = planned("split-writers", *overrides).expectations
-    found = {each.check or each.measure for each in expectations}
+    found = {expectation.check or expectation.measure for expectation in expectations}
     assert found & {"conflicts", "vanished-writes"} == expected
 
 
@@ -153,7 +153,7 @@ def test_every_variant_plans_the_same_faults_and_has_its_own_expectations(name: 
     assert len({repr(plan.backends[Family.LEADERLESS]) for plan in plans}) == 1
 
 
-def test_what_is_wrong_in_a_variant_is_said_with_its_name(tmp_path: Path) -> None:
+def test_an_error_in_a_variant_names_the_variant(tmp_path: Path) -> None:
     path = tmp_path / "mine.toml"
     text = find_scenario("split-brain").read_text()
     path.write_text(text.replace("fencing=false", "fenzing=false", 1))
@@ -161,14 +161,14 @@ def test_what_is_wrong_in_a_variant_is_said_with_its_name(tmp_path: Path) -> Non
         load_scenario(path)
     assert [line.partition(": ")[0] for line in caught.value.problems] == ["mine.toml:fencing-off"]
     assert "fenzing" in caught.value.problems[0]
-    with pytest.raises(ConfigError, match="there are: raft, fencing-off, fencing-on"):
+    with pytest.raises(ConfigError, match="available: raft, fencing-off, fencing-on"):
         load_scenario(f"{path}:fence")
     path.write_text(text.replace('"fencing-on"', '"raft"'))
-    with pytest.raises(ConfigError, match=r'"raft" is there already'):
+    with pytest.raises(ConfigError, match=r'"raft" is already the name of another variant'):
         load_scenario(path)
 
 
-def test_a_wheel_carries_the_scenarios_to_where_they_are_looked_for() -> None:
+def test_a_wheel_installs_the_scenarios_where_the_loader_finds_them() -> None:
     project = tomllib.loads((ROOT / "pyproject.toml").read_text())
     included = project["tool"]["hatch"]["build"]["targets"]["wheel"]["force-include"]
     assert ROOT / included["scenarios"] == FOLDERS[0]

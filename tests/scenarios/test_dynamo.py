@@ -1,7 +1,7 @@
-"""The anomalies that settings of a leaderless cluster buy: each is seen, and has its cure.
+"""Each anomaly of a leaderless cluster appears with the weak setting, and not with its remedy.
 
-One seed each, and the cures that no other test shows on a whole cluster. All variants over as many
-seeds as one likes: ``tests/support/harness/scenario_seeds.py``.
+One seed each, and only the remedies that no other test covers on a whole cluster. To run all
+variants with more seeds, use ``tests/support/harness/scenario_seeds.py``.
 """
 
 import pytest
@@ -26,7 +26,7 @@ ANOMALIES = (
     "write-timeout-appears:plain",
     "zombie-delete:by-time",
 )
-CURES = (
+REMEDIES = (
     "counters-and-sets:type",
     "hint-loss:durable",
     "hint-storm:throttled",
@@ -39,8 +39,8 @@ CURES = (
 
 
 @pytest.mark.long
-@pytest.mark.parametrize("name", [*ANOMALIES, *CURES])
-def test_it_shows_what_it_is_about(name: str) -> None:
+@pytest.mark.parametrize("name", [*ANOMALIES, *REMEDIES])
+def test_the_variant_meets_its_expectations(name: str) -> None:
     results = leaderless(name, seed=3)
     assert results
     for result in results:
@@ -48,12 +48,14 @@ def test_it_shows_what_it_is_about(name: str) -> None:
 
 
 @pytest.mark.parametrize("name", [name for name in ANOMALIES if ":" in name])
-def test_each_variant_expects_something_of_its_own(name: str) -> None:
+def test_each_variant_has_its_own_expectations(name: str) -> None:
     base, _, weak = name.partition(":")
     variants = scenario(base).variants
     assert weak in variants
     plans = [make_plan(scenario(f"{base}:{variant}"), 1) for variant in variants]
-    assert all(any(each.side != "leader" for each in plan.expectations) for plan in plans)
+    assert all(
+        any(expectation.side != "leader" for expectation in plan.expectations) for plan in plans
+    )
     assert len({repr(plan.expectations) for plan in plans}) == len(variants)
 
 

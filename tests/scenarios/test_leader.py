@@ -1,6 +1,6 @@
-"""What leaders promise and cost: each story is seen with the weak setting and not with its cure.
+"""Each anomaly of a leader cluster appears with the weak setting, and not with its remedy.
 
-One seed each. All variants over as many seeds as one likes:
+One seed each. To run all variants with more seeds, use
 ``tests/support/harness/scenario_seeds.py``.
 """
 
@@ -10,7 +10,7 @@ from replication.plan.scenario import make_plan
 from replication.protocol import Family
 from tests.support.harness.scenario_seeds import leader, measured, scenario
 
-STORIES = (
+SCENARIOS = (
     "old-leader-returns",
     "one-way-leader",
     "leader-flapping",
@@ -23,9 +23,9 @@ STORIES = (
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    "name", [f"{story}:{variant}" for story in STORIES for variant in scenario(story).variants]
+    "name", [f"{base}:{variant}" for base in SCENARIOS for variant in scenario(base).variants]
 )
-def test_it_shows_what_it_is_about(name: str) -> None:
+def test_the_variant_meets_its_expectations(name: str) -> None:
     results = leader(name, seed=3)
     assert results
     for result in results:
@@ -34,15 +34,18 @@ def test_it_shows_what_it_is_about(name: str) -> None:
 
 @pytest.mark.long
 @pytest.mark.parametrize("seed", [1, 8])
-def test_a_follower_that_was_brought_a_snapshot_needs_no_second_one(seed: int) -> None:
-    """Seeds in which it did: the leader's next snapshot was complete before it had caught up."""
+def test_a_follower_that_received_a_snapshot_needs_no_second_one(seed: int) -> None:
+    """With these seeds the leader finishes its next snapshot before the follower catches up."""
     found = measured("lagging-follower:compacted", seed, Family.LEADER, "snapshots.count")
     assert found == 1
 
 
-@pytest.mark.parametrize("story", STORIES)
-def test_each_variant_expects_something_of_its_own(story: str) -> None:
-    variants = scenario(story).variants
-    plans = [make_plan(scenario(f"{story}:{variant}"), 1) for variant in variants]
-    sides = [[each for each in plan.expectations if each.side == "leader"] for plan in plans]
+@pytest.mark.parametrize("base", SCENARIOS)
+def test_each_variant_has_its_own_expectations(base: str) -> None:
+    variants = scenario(base).variants
+    plans = [make_plan(scenario(f"{base}:{variant}"), 1) for variant in variants]
+    sides = [
+        [expectation for expectation in plan.expectations if expectation.side == "leader"]
+        for plan in plans
+    ]
     assert len({repr(side) for side in sides}) == len(variants)

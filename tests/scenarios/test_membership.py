@@ -1,4 +1,4 @@
-"""Scenarios of membership, repair and compare-and-set: the anomaly is there, and its cure works.
+"""Scenarios of membership, repair and compare-and-set: the anomaly appears, and its remedy works.
 
 One seed of each here; twenty were tried when they were written.
 """
@@ -28,7 +28,7 @@ def side_of(name: str, *overrides: str) -> SideFindings:
 
 @pytest.mark.long
 @pytest.mark.parametrize(
-    ("name", "check", "weak", "cure"),
+    ("name", "check", "weak", "remedy"),
     [
         (
             "outage-beyond-window",
@@ -50,14 +50,14 @@ def side_of(name: str, *overrides: str) -> SideFindings:
         ),
     ],
 )
-def test_anomaly_is_there_and_the_cure_works(
-    name: str, check: str, weak: tuple[str, ...], cure: tuple[str, ...]
+def test_anomaly_appears_and_the_remedy_works(
+    name: str, check: str, weak: tuple[str, ...], remedy: tuple[str, ...]
 ) -> None:
     assert side_of(name, *weak).findings[check].verdict is Verdict.VIOLATED
-    assert side_of(name, *cure).findings[check].verdict is Verdict.VALID
+    assert side_of(name, *remedy).findings[check].verdict is Verdict.VALID
 
 
-def test_swim_takes_nobody_for_dead_who_only_has_a_bad_network() -> None:
+def test_swim_does_not_declare_a_node_with_a_lossy_network_dead() -> None:
     path = "conflicts.repairs.taken_for_dead"
     silence = side_of("false-suspicion", "leaderless.dynamo.detector=silence")
     swim = side_of("false-suspicion", "leaderless.dynamo.detector=swim")
@@ -70,7 +70,7 @@ def test_swim_takes_nobody_for_dead_who_only_has_a_bad_network() -> None:
     ("name", "changes"),
     [("add-and-remove-node", 2), ("replace-node:unthrottled", 1), ("replace-node:throttled", 1)],
 )
-def test_nothing_is_lost_while_nodes_come_and_go(name: str, changes: int) -> None:
+def test_nothing_is_lost_while_nodes_join_and_leave(name: str, changes: int) -> None:
     side = side_of(name)
     assert len(side.member_changes) == changes
     assert all(fault.effective for fault in side.faults)
@@ -83,7 +83,7 @@ def test_nothing_is_lost_while_nodes_come_and_go(name: str, changes: int) -> Non
     [("n3", 3, 1.5, 6), ("n5", 5, 2.4, 4), ("n50", 50, 5.7, 1)],
 )
 @pytest.mark.long
-def test_all_know_after_as_many_rounds_of_gossip_as_push_pull_takes(
+def test_gossip_needs_as_many_rounds_as_push_pull_predicts(
     variant: str, nodes: int, push_pull: float, seconds: int
 ) -> None:
     found = side_of(f"gossip-rounds:{variant}", f"run.duration={seconds}s").gossip
@@ -93,7 +93,7 @@ def test_all_know_after_as_many_rounds_of_gossip_as_push_pull_takes(
     assert found.rounds_mean == pytest.approx(push_pull, rel=0.2)
 
 
-def test_more_nodes_than_processes_can_be_start_and_serve_in_virtual_time() -> None:
+def test_the_simulator_runs_more_nodes_than_the_process_limit() -> None:
     changes = ("cluster.nodes=60", "simulation.network.loss=0.0", "run.duration=300ms")
     side = side_of("gossip-rounds:n3", *changes)
     assert len(side.nodes) == 60

@@ -1,4 +1,4 @@
-"""Raft through whole scenarios: writes that are sent again, and leases under clocks that lie."""
+"""Raft through whole scenarios: retried writes, and leases under clock drift."""
 
 from typing import Any
 
@@ -57,10 +57,10 @@ def simulated(tables: dict[str, Any], **settings: object) -> Simulated:
 
 
 @pytest.mark.long
-def test_a_write_that_is_sent_again_takes_effect_once_with_sessions_and_twice_without() -> None:
+def test_a_retried_write_takes_effect_once_with_sessions_and_twice_without() -> None:
     with_sessions, without = simulated(RETRIED), simulated(RETRIED, sessions=False)
-    for each in (with_sessions, without):
-        writes = [operation for operation in each.history.operations if operation.kind.is_write]
+    for result in (with_sessions, without):
+        writes = [operation for operation in result.history.operations if operation.kind.is_write]
         assert sum(write.attempts > 1 for write in writes) > 10
     once, twice = analyse(with_sessions.history).findings, analyse(without.history).findings
     assert once["linearizability"].promised
@@ -75,7 +75,7 @@ def test_a_write_that_is_sent_again_takes_effect_once_with_sessions_and_twice_wi
     assert "may take effect twice" in without.history.promises.sentence
 
 
-def test_clocks_that_drift_apart_by_more_than_the_bound_end_leases_and_by_less_do_not() -> None:
+def test_leases_are_suspended_only_if_clock_drift_exceeds_the_bound() -> None:
     drifts = {"n1": 100_000, "n2": 100_000, "n3": -100_000}
     faults = [
         {"kind": "clock", "target": node, "at": "500ms", "for": "3s", "drift_ppm": ppm}
@@ -87,13 +87,13 @@ def test_clocks_that_drift_apart_by_more_than_the_bound_end_leases_and_by_less_d
     for bound in (0.01, 0.3):
         found = simulated({**LEASED, "fault": faults}, clock_drift_max=bound)
         counters = found.history.counters.values()
-        assert sum(each["lease_reads"] for each in counters) > 100
-        degraded.append(sum(each["lease_reads_degraded"] for each in counters))
+        assert sum(node_counters["lease_reads"] for node_counters in counters) > 100
+        degraded.append(sum(node_counters["lease_reads_degraded"] for node_counters in counters))
         assert analyse(found.history).findings["linearizability"].verdict is Verdict.VALID
     assert degraded[0] > 10 > degraded[1]
 
 
-def test_a_leader_that_is_restarted_hands_over_before_as_a_process_does() -> None:
+def test_a_simulated_leader_transfers_leadership_before_a_restart() -> None:
     mix = {**LEASED["workload"], "mix": {"get": 0.2, "put": 0.8}}
     restart = [{"kind": "restart", "at": "1s", "target": "leader"}]
     found = simulated({**LEASED, "workload": mix, "fault": restart})

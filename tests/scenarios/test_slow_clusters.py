@@ -1,4 +1,4 @@
-"""Slow nodes and slow links, in virtual time: what clients get is what the cluster can do."""
+"""Slow nodes and slow links, in virtual time: clients get the cluster's full capacity."""
 
 import pytest
 
@@ -11,15 +11,15 @@ from replication.simulation.execute import simulate
 SECOND_NS = 1_000_000_000
 
 
-def acknowledged(history: History, from_s: float = 0, to_s: float = 1e9) -> float:
-    """Return the share acknowledged of what was meant to begin between two moments of the load."""
+def success_rate(history: History, from_s: float = 0, to_s: float = 1e9) -> float:
+    """Return the success rate of the operations that were due in an interval of the load."""
     load = [
-        each
-        for each in history.operations
-        if each.phase is not Phase.FINAL
-        and from_s <= (each.intended_ns - history.load_start_ns) / SECOND_NS < to_s
+        operation
+        for operation in history.operations
+        if operation.phase is not Phase.FINAL
+        and from_s <= (operation.intended_ns - history.load_start_ns) / SECOND_NS < to_s
     ]
-    return sum(each.outcome is Outcome.OK for each in load) / len(load)
+    return sum(operation.outcome is Outcome.OK for operation in load) / len(load)
 
 
 def run(family: Family, *changes: str, scenario: str = "steady") -> History:
@@ -28,52 +28,52 @@ def run(family: Family, *changes: str, scenario: str = "steady") -> History:
 
 @pytest.mark.parametrize("family", Family)
 def test_clients_that_are_late_once_do_not_stay_late(family: Family) -> None:
-    """Ten clients can have 55 % of 150 operations a second where one takes 120 ms."""
+    """At a latency of 120 ms, ten clients can complete 55 % of 150 operations per second."""
     changes = ('simulation.processor.turn="40ms"', "workload.clients=10", 'run.duration="4s"')
-    assert acknowledged(run(family, *changes), 2) > 0.5
+    assert success_rate(run(family, *changes), 2) > 0.5
 
 
 @pytest.mark.parametrize("family", Family)
-def test_clients_are_back_two_seconds_after_a_disturbance(family: Family) -> None:
+def test_clients_recover_two_seconds_after_a_disturbance(family: Family) -> None:
     """Answers take 55 ms, and ten clients have 67 ms for each operation."""
     delay = '{kind="delay", at="1s", for="2s", target="all", delay="100ms"}'
     changes = ('simulation.processor.turn="18ms"', "workload.clients=10", f"fault=[{delay}]")
     history = run(family, *changes, 'run.duration="7s"')
-    assert acknowledged(history, 1, 3) < 0.7
-    assert acknowledged(history, 5) > 0.95
+    assert success_rate(history, 1, 3) < 0.7
+    assert success_rate(history, 5) > 0.95
 
 
-def test_a_leader_with_too_much_to_do_refuses_and_goes_on_leading() -> None:
-    """It can do half of what is asked: it does that half, and its heartbeats are in time."""
+def test_an_overloaded_leader_sheds_load_and_stays_leader() -> None:
+    """Its capacity is half the load: it serves that half, and sends its heartbeats on time."""
     changes = ('simulation.processor.request="12ms"', 'simulation.processor.message="2ms"')
     history = run(Family.LEADER, *changes, "workload.clients=100")
-    assert acknowledged(history) > 0.48
-    load = [each.name for each in history.events if each.time_ns > history.load_start_ns]
+    assert success_rate(history) > 0.48
+    load = [event.name for event in history.events if event.time_ns > history.load_start_ns]
     assert "election_started" not in load
 
 
-def test_nodes_that_are_nearly_busy_answer_everybody() -> None:
-    """Each needs 24 ms for an operation; a read that is asked twice would be too much for them."""
+def test_nearly_saturated_nodes_serve_all_clients() -> None:
+    """Each needs 24 ms for an operation; sending a read twice would overload them."""
     changes = ('simulation.processor.request="24ms"', 'simulation.processor.message="2ms"')
-    assert acknowledged(run(Family.LEADERLESS, *changes, "workload.clients=100")) > 0.98
+    assert success_rate(run(Family.LEADERLESS, *changes, "workload.clients=100")) > 0.98
 
 
-def test_reads_across_oceans_are_served_but_for_the_election() -> None:
-    """A read that gives up on a leader before it can answer fails again and again."""
+def test_cross_region_reads_succeed_except_during_the_election() -> None:
+    """A read that gives up on a leader before it can answer fails repeatedly."""
     history = run(Family.LEADER, scenario="wan-leader-crash")
     died_ns = history.faults[0].injected_ns
     elected_ns = max(
-        each.time_ns
-        for each in history.events
-        if each.name == "role_changed" and each.fields["role"] == "leader"
+        event.time_ns
+        for event in history.events
+        if event.name == "role_changed" and event.fields["role"] == "leader"
     )
     assert died_ns is not None
     assert died_ns < elected_ns < died_ns + 4 * SECOND_NS
     reads = [
-        each
-        for each in history.operations
-        if not each.kind.is_write
-        and each.phase is not Phase.FINAL
-        and not died_ns <= each.intended_ns < elected_ns
+        operation
+        for operation in history.operations
+        if not operation.kind.is_write
+        and operation.phase is not Phase.FINAL
+        and not died_ns <= operation.intended_ns < elected_ns
     ]
-    assert sum(each.outcome is Outcome.OK for each in reads) > 0.95 * len(reads)
+    assert sum(operation.outcome is Outcome.OK for operation in reads) > 0.95 * len(reads)

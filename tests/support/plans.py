@@ -1,4 +1,4 @@
-"""Plans made in code, for tests that need one and no scenario file."""
+"""Builds plans in code, for tests that need no scenario file."""
 
 from typing import Any
 
@@ -38,7 +38,7 @@ def make_plan(
 ) -> Plan:
     """Return a plan; ``rate_per_s=None`` makes the clients a closed loop."""
     names = tuple(f"n{number + 1}" for number in range(nodes))
-    made = workload or DrawnWorkload(
+    workload = workload or DrawnWorkload(
         mix=(
             (OperationKind.GET, 0.5),
             (OperationKind.PUT, 0.45),
@@ -73,7 +73,7 @@ def make_plan(
             Family.LEADERLESS: _choice(leaderless, leaderless_settings or {}),
         },
         expectations=(),
-        workload=made,
+        workload=workload,
         scenario={},
     )
 

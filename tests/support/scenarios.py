@@ -1,4 +1,4 @@
-"""Scenarios as text, and what is said of them."""
+"""A valid scenario as text, and a helper that returns the validation errors of a scenario."""
 
 import tomllib
 
@@ -19,11 +19,11 @@ arrival = { kind = "open", rate = "100/s" }
 
 
 def measure_problem(path: str) -> str | None:
-    return None if path.startswith("known.") else f'"{path}" is no measure'
+    return None if path.startswith("known.") else f'"{path}" is not a metric'
 
 
 def problems(text: str) -> list[str]:
-    """Return what is said of a scenario, without the name of the file."""
+    """Return the validation errors of a scenario, without the file name."""
     lines: tuple[str, ...] = ()
     try:
         read_scenario(

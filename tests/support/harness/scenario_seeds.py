@@ -1,4 +1,4 @@
-"""Scenarios over many seeds in virtual time: how often does each show what it is about?
+"""Simulates scenarios with many seeds, and counts how often each expectation is met.
 
 python -m tests.support.harness.scenario_seeds 1-20 zombie-delete clock-skew-lww
 """
@@ -22,26 +22,26 @@ def scenario(name: str) -> Scenario:
 
 
 def leader(name: str, seed: int) -> list[ExpectationResult]:
-    """Return what became of the expectations of the leader side in one seed."""
-    return _judged(name, seed, Family.LEADER)
+    """Return the results of the leader side's expectations for one seed."""
+    return _expectation_results(name, seed, Family.LEADER)
 
 
 def leaderless(name: str, seed: int) -> list[ExpectationResult]:
-    """Return what became of the expectations of the leaderless side in one seed."""
-    return _judged(name, seed, Family.LEADERLESS)
+    """Return the results of the leaderless side's expectations for one seed."""
+    return _expectation_results(name, seed, Family.LEADERLESS)
 
 
 def measured(name: str, seed: int, family: Family, path: str) -> float | None:
-    """Return a measure of one side in one seed."""
-    return measure(_analysed(make_plan(scenario(name), seed), family), path)
+    """Return a metric of one side for one seed."""
+    return measure(_side_findings(make_plan(scenario(name), seed), family), path)
 
 
-def _judged(name: str, seed: int, family: Family) -> list[ExpectationResult]:
+def _expectation_results(name: str, seed: int, family: Family) -> list[ExpectationResult]:
     plan = make_plan(scenario(name), seed)
-    return judge(plan.expectations, {family.value: _analysed(plan, family)})
+    return judge(plan.expectations, {family.value: _side_findings(plan, family)})
 
 
-def _analysed(plan: Plan, family: Family) -> SideFindings:
+def _side_findings(plan: Plan, family: Family) -> SideFindings:
     simulated = simulate(plan, family)
     assert simulated.broken is None, simulated.broken
     return analyse(simulated.history)
@@ -50,26 +50,28 @@ def _analysed(plan: Plan, family: Family) -> SideFindings:
 def main(seeds: range, names: list[str]) -> None:
     """Print for each variant of each scenario in how many seeds each expectation was met.
 
-    A variant that leaves the leader's side as the one before had it is not asked of that again.
+    The leader side is skipped if an earlier variant ran it with the same plan.
     """
     for name in names:
-        asked: list[Plan] = []
+        leader_plans: list[Plan] = []
         for variant in scenario(name).variants or ("",):
             full = f"{name}:{variant}" if variant else name
             plan = make_plan(scenario(full), 1)
-            of_leader = _of_the_leader(plan)
-            if of_leader in asked:
+            leader_plan = _leader_part(plan)
+            if leader_plan in leader_plans:
                 families: tuple[Family, ...] = (Family.LEADERLESS,)
             else:
                 families = plan.families
-            asked.append(of_leader)
+            leader_plans.append(leader_plan)
             for family in families:
-                _print(full, family, seeds)
+                _print_counts(full, family, seeds)
 
 
-def _of_the_leader(plan: Plan) -> Plan:
-    """Return as much of a plan as the leader's side depends on."""
-    expected = tuple(each for each in plan.expectations if each.side is Family.LEADER)
+def _leader_part(plan: Plan) -> Plan:
+    """Return the plan without the parts that do not affect the leader side."""
+    expected = tuple(
+        expectation for expectation in plan.expectations if expectation.side is Family.LEADER
+    )
     return replace(
         plan,
         name="",
@@ -81,17 +83,17 @@ def _of_the_leader(plan: Plan) -> Plan:
     )
 
 
-def _print(name: str, family: Family, seeds: range) -> None:
+def _print_counts(name: str, family: Family, seeds: range) -> None:
     missed: dict[str, list[int]] = {}
     observed: dict[str, list[str]] = {}
     for seed in seeds:
-        for result in _judged(name, seed, family):
+        for result in _expectation_results(name, seed, family):
             missed.setdefault(result.words, []).extend([seed] * (result.verdict != "valid"))
             observed.setdefault(result.words, []).append(result.observed)
-    for words, found in observed.items():
-        failing = ", ".join(map(str, missed[words])) or "none"
-        met = f"met in {len(found) - len(missed[words])} of {len(found)} (not in {failing})"
-        print(f"{name}, {family}: {words}: {met}: {', '.join(found[:6])}", flush=True)
+    for description, values in observed.items():
+        failing = ", ".join(map(str, missed[description])) or "none"
+        met = f"met in {len(values) - len(missed[description])} of {len(values)} (not in {failing})"
+        print(f"{name}, {family}: {description}: {met}: {', '.join(values[:6])}", flush=True)
 
 
 if __name__ == "__main__":

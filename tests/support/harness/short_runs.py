@@ -1,4 +1,4 @@
-"""Plans of a second or two for real processes, and what must not be left of them."""
+"""Runs of a second or two on real processes, and a check that no process is left behind."""
 
 import json
 from pathlib import Path
@@ -64,7 +64,7 @@ async def execute_both(plan: Plan, folder: Path, tell: Tell | None = None) -> di
 
 
 def pids(folder: Path, nodes: str = "n*") -> list[int]:
-    """Return every process id that the nodes below ``folder`` have told of."""
+    """Return every process id that the nodes below ``folder`` have logged."""
     found = []
     for path in folder.rglob(f"{nodes}/events.jsonl"):
         events = map(json.loads, path.read_text().splitlines())

@@ -145,7 +145,7 @@ def _workload(plan: Plan) -> list[str]:
             load += f" they start {rate:g} operations/s in total, {gaps}"
         case ClosedArrival(think_ns=think_ns):
             pause = f"{duration_text(think_ns)} after" if think_ns else "as soon as"
-            load += f" each starts an operation {pause} its previous one has ended"
+            load += f" each client starts an operation {pause} its previous one has ended"
     if workload.update is not None:
         updates = dict(workload.mix).get(OperationKind.PUT, 0.0)
         mix = f"{(1 - updates) * 100:g}% get, {updates * 100:g}% {workload.update.value}"

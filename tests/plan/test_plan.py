@@ -285,7 +285,8 @@ def test_a_plan_can_be_described(path: Path) -> None:
         "Leader side: raft with heartbeat = 20ms.",
         'Leaderless side: dynamo with versions = "lww".',
         "7 clients: 4 at n2, 3 at n4. They never fail over to another node.",
-        "For 6s (the first 500ms not measured) each starts an operation 5ms after its previous "
+        "For 6s (the first 500ms not measured) each client starts an operation "
+        "5ms after its previous "
         "one has "
         "ended: 50% get, 50% put on 10 keys, 80% of the operations on the first 30%.",
         "Every value is unique, with at least 64 bytes; writes are blind (they carry no "

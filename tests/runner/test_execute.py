@@ -303,6 +303,6 @@ def test_the_garbage_is_collected_before_the_start_of_the_load_is_fixed(
         return soon_ns(self)
 
     monkeypatch.setattr(gc, "collect", lambda: order.append("collect"))
-    monkeypatch.setattr(Timers, "soon_ns", fixed)
+    monkeypatch.setattr(Timers, soon_ns.__name__, fixed)
     asyncio.run(execute(plan(duration="300ms"), Family.LEADERLESS, tmp_path))
     assert order[:2] == ["collect", "start"]

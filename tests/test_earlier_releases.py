@@ -158,9 +158,9 @@ def test_options_of_the_first_release_are_accepted(tmp_path: Path) -> None:
     assert "PASS" in run_command("check", history, "--timeout", "5", "--all")
     assert api.check(history, timeout_s=5.0, all_objects=True).verdict == "valid"
     scenario = (FIRST / "scenario.toml", "--side", "leader", "--out", tmp_path)
-    assert "As expected" in run_command("simulate", *scenario, "--jobs", "1")
+    assert "Passed (" in run_command("simulate", *scenario, "--jobs", "1")
     drawn = run_command("simulate", *scenario, "--seeds", "1-2", "--keep-going", "--workers", "1")
-    assert drawn.startswith("No seed of 2 failed.")
+    assert drawn.startswith("0 of 2 seeds failed.")
 
 
 @pytest.mark.long
@@ -227,9 +227,9 @@ def test_files_of_a_later_release_are_rejected_with_their_format(tmp_path: Path)
         later = text.replace(f'"format":{form}', '"format":9', 1)
         (run / name).write_text(later, encoding="utf-8")
     for read in (read_findings, api.check_run):
-        with pytest.raises(ConfigError, match="written by a later version, in format 9"):
+        with pytest.raises(ConfigError, match="written by a newer version in format 9"):
             read(run)
-    with pytest.raises(CorruptStore, match="written by a later version, in format 9"):
+    with pytest.raises(CorruptStore, match="written by a newer version in format 9"):
         recover(MAGIC[:-1] + b"\x09" + bytes(range(20)))
 
 

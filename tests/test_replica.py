@@ -330,9 +330,15 @@ def test_replicas_of_one_process_share_nothing(
 @pytest.mark.parametrize(
     ("body", "message"),
     [
-        ("while True: pass", "this step does not end; is there an endless loop? (hangs.py, line 7"),
+        (
+            "while True: pass",
+            "this step does not end; is there an infinite loop? (hangs.py, line 7",
+        ),
         ("self.set_timer('t', 50)", "write 50 * MS for 50 ms (hangs.py, line 7"),
-        ("self.set_timer('t', 20_000); sorted(range(20_000))", "time stands still; does each"),
+        (
+            "self.set_timer('t', 20_000); sorted(range(20_000))",
+            "virtual time barely advances; does each",
+        ),
     ],
 )
 def test_hang_is_reported_with_its_line(
@@ -374,5 +380,5 @@ def test_replica_backend_has_fixed_membership(
         assert bool(changes) == (leaderless == "dynamo")
     assert kinds
     plan = load_scenario("two-joins", ["cluster.leaderless=shares:backend"]).plan
-    with pytest.raises(ConfigError, match="no node joins it"):
+    with pytest.raises(ConfigError, match="nodes cannot join it"):
         refuse(plan, [Family.LEADERLESS])

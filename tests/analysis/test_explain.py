@@ -91,7 +91,7 @@ def test_explain_prints_the_first_violation_or_says_that_there_is_none(tmp_path:
     assert result.exit_code == 0, result.output
     assert result.output.startswith("violation 1 of ")
     assert "- n4 was partitioned from n1 and n2 from 1.100 s to 1.400 s (fault 1)." in result.output
-    assert "* proves it" in result.output
+    assert "* part of the proof" in result.output
     result = CliRunner().invoke(main, ["explain", "latest", "99", "--out", str(tmp_path)])
     assert result.exit_code == 2
     assert "there is no violation 99" in result.output
@@ -105,7 +105,7 @@ def test_the_report_draws_the_witness_and_links_to_it(tmp_path: Path) -> None:
     history.operations[0].client = "<c&1>"
     page = (write_run(history, tmp_path) / "report.html").read_text()
     assert 'class="figure witness-picture"' in page
-    assert "See how a promise was broken" in page
+    assert "See the first violated guarantee" in page
     assert "<c&1>" not in page
 
 

@@ -60,7 +60,7 @@ def test_manual_failover_leaves_writes_unavailable_until_the_leader_restarts(nam
     plan = plan_with_model(name)
     history = simulate(plan, Family.LEADER, load_only=True).history
     assert 3 < outage_s(history) < 4, "the fault lasts 3 s"
-    assert "No standby takes over by itself" in plan.remark
+    assert "There is no automatic failover" in plan.remark
 
 
 def test_operator_can_promote_a_mysql_replica() -> None:

@@ -79,5 +79,5 @@ def test_a_sweep_writes_a_comparison_page_as_the_latest_run(tmp_path: Path) -> N
     runs = read_all(folder)
     assert [run.name for run in runs] == ["steady:w=1", "steady:w=2"]
     assert all(f'href="../{Path(run.folder or "").name}/report.html"' in page for run in runs)
-    with pytest.raises(ConfigError, match="compares several runs; name one"):
+    with pytest.raises(ConfigError, match="is a comparison of several runs; choose one of"):
         find_one(tmp_path, "latest")

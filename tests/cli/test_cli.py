@@ -180,7 +180,7 @@ def test_a_scenario_with_five_errors_gets_five_lines_and_exit_2(tmp_path: Path) 
 def test_a_new_scenario_is_valid_and_never_replaces_a_file(tmp_path: Path) -> None:
     path = str(tmp_path / "mine.toml")
     assert invoke("new", path)[0] == 0
-    assert invoke("validate", path) == (0, f"{path}: valid: A node dies\n", "")
+    assert invoke("validate", path) == (0, f"{path}: valid: A node crashes\n", "")
     code, _, err = invoke("new", path)
     assert (code, err) == (ExitCode.USAGE, f"{path} exists, expected the name of a new file\n")
 
@@ -237,7 +237,7 @@ def test_report_prints_a_stored_run_again_with_its_exit_code(tmp_path: Path) -> 
     write_reports(folder, findings)
     code, out, _ = invoke("report", "leader-crash", "--out", str(tmp_path / "runs"))
     assert code == ExitCode.MET
-    assert "As expected" in out
+    assert "Passed (" in out
     code, out, _ = invoke("report", "--format", "json", "--out", str(tmp_path / "runs"))
     assert json.loads(out)["verdict"] == findings.verdict
     code, out, _ = invoke("runs", "--format", "json", "--out", str(tmp_path / "runs"))
@@ -301,7 +301,7 @@ def test_a_one_sided_scenario_rejects_the_other_side(argv: tuple[str, ...], tmp_
     runs = str(tmp_path / "runs")
     code, _, err = invoke(*argv, "gossip-rounds:n3", "--side", "leader", "--out", runs)
     assert code == ExitCode.USAGE
-    assert err == "gossip-rounds:n3 is about the leaderless side only\n"
+    assert err == "gossip-rounds:n3 runs only the leaderless side\n"
 
 
 @pytest.mark.parametrize("argv", [("simulate",), ("fuzz", "--seeds", "1")])
@@ -397,7 +397,7 @@ def test_invalid_commands_are_rejected_before_anything_starts(tmp_path: Path) ->
         ),
         (["up", "raft", "--name", "../x", *out], '--name: "../x" is no name, expected letters'),
         (["validate", str(tmp_path / "folder.toml")], "is a folder, expected a scenario file"),
-        (["simulate", "split-brain:nope", *out], 'there is no variant "nope"; there are: raft'),
+        (["simulate", "split-brain:nope", *out], 'there is no variant "nope"; available: raft'),
         (["cmpare", "steady"], "No such command 'cmpare'. Did you mean 'compare'?"),
     ):
         code, out, err = invoke(*arguments)

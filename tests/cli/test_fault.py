@@ -124,7 +124,10 @@ def test_a_cluster_serves_without_a_damaged_node_which_gets_a_new_disk(
         shell.output("fault heal")
         shell.output("down")
         store.unlink()
-        assert "store.log is gone, and this node has had data" in shell(f"up {backend}").stderr
+        assert (
+            "store.log is missing, but this node has stored data before"
+            in shell(f"up {backend}").stderr
+        )
 
 
 def test_leaderless_nodes_are_hurt_by_name(tmp_path: Path) -> None:

@@ -49,7 +49,7 @@ def test_removal_with_unknown_outcome_succeeds_if_the_member_is_gone() -> None:
     assert not retrier.failed(refusal)
     response = retrier.done_before()
     assert response is not None
-    assert "is no member" in retrier.words(response)
+    assert "is not a member" in retrier.words(response)
 
     unsent = CommandSession(NODES, "n1", command.remove("n1"))
     assert unsent.failed(Unreachable("n1")), "the command was definitely not sent"

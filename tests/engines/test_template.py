@@ -31,7 +31,7 @@ def new_database(name: str) -> tuple[int, str]:
 def test_template_runs_unchanged(project_folder: Path) -> None:
     assert new_database("shelf") == (
         0,
-        "shelf/__init__.py is written; "
+        "wrote shelf/__init__.py; "
         "try: replication run real-crash --side leader --leader shelf:backend\n",
     )
     scenario = api.load_scenario(
@@ -46,7 +46,7 @@ def test_template_runs_unchanged(project_folder: Path) -> None:
 def test_name_that_python_cannot_import_is_rejected(project_folder: Path) -> None:
     for name, message in (
         ("my-db", "expected a name of letters, digits and _"),
-        ("json", "is a Python module that exists"),
+        ("json", "is already a Python module"),
         ("class", "can't be imported"),
     ):
         code, output = new_database(name)

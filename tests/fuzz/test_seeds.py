@@ -384,7 +384,7 @@ def test_last_write_wins_loses_a_write_to_clock_skew_without_violating_a_guarant
     [
         ({"swarm": {"nodes": []}}, "nodes"),
         ({"swarm": {"workload": {"retries": []}}}, "swarm.workload.retries"),
-        ({"swarm": {"faults": [5, 1]}}, "faults goes from a larger to a smaller value"),
+        ({"swarm": {"faults": [5, 1]}}, "faults: the lower bound is greater than the upper bound"),
         ({"swarm": {"duration": ["1", "2s"]}}, "is not a duration"),
         ({"swarm": {"faultz": 3}}, "swarm.faultz: unknown key"),
         ({"swarm": {"fault_kinds": ["kil"]}}, 'did you mean "kill"'),

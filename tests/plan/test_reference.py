@@ -71,8 +71,12 @@ def test_a_part_is_a_table_a_backend_or_a_key() -> None:
     assert any(line.startswith("[workload.keys]") for line in settings_lines("workload"))
     assert settings_lines("w")[1].startswith("w = 2")
     assert settings_lines("write-p99")[1:] == ["write-p99  write latency, 99th percentile"]
-    assert settings_lines("p99") == ['nothing is called "p99"; did you mean "write-p99"?']
-    assert settings_lines("hartbeat") == ['nothing is called "hartbeat"; did you mean "heartbeat"?']
+    assert settings_lines("p99") == [
+        'no table, system, key or metric is named "p99"; did you mean "write-p99"?'
+    ]
+    assert settings_lines("hartbeat") == [
+        'no table, system, key or metric is named "hartbeat"; did you mean "heartbeat"?'
+    ]
 
 
 def test_every_path_that_a_message_may_name_is_known() -> None:

@@ -129,7 +129,10 @@ def test_run_keeps_its_logs_and_its_reproduce_command(
 
 def test_system_names_ignore_case_and_spaces(tmp_path: Path) -> None:
     arguments = ["record", str(tmp_path), "--systems", " Raft, MySQL,"]
-    assert "mysql is not in the record: raft, dynamo" in CliRunner().invoke(main, arguments).output
+    assert (
+        "mysql has no fault tests; choose from: raft, dynamo"
+        in CliRunner().invoke(main, arguments).output
+    )
 
 
 def test_rows_refer_only_to_existing_columns() -> None:

@@ -43,7 +43,7 @@ def test_a_stopped_node_is_down_until_the_fault_ends(
     history = run(f'{{ kind = "stop", at = "500ms", target = "n2"{length} }}', family)
     (fault,) = history.faults
     assert fault.effective
-    assert fault.evidence == ["n2 ended cleanly", "n2 was started again"]
+    assert fault.evidence == ["n2 shut down cleanly", "n2 was started again"]
     (started_ms,) = event_times_ms(history, "node_started", "n2")
     assert end_ms <= started_ms < end_ms + 500
     assert analyse(history).findings["durability"].verdict is Verdict.VALID

@@ -140,7 +140,7 @@ def test_measuring_changes_nothing_and_unmeasured_lag_is_not_zero(backend: str) 
     assert (measured.operations, measured.events) == (unmeasured.operations, unmeasured.events)
     side = analyse(unmeasured)
     assert measure(side, "replication-lag-max") is None
-    assert short({"a": [side]}, ["replication-lag-max"])[0].cells["a"].text == "not seen"
+    assert short({"a": [side]}, ["replication-lag-max"])[0].cells["a"].text == "not observable"
 
 
 def test_censored_writes_count_in_the_percentiles() -> None:

@@ -97,7 +97,7 @@ def test_a_simulated_leader_transfers_leadership_before_a_restart() -> None:
     mix = {**LEASED["workload"], "mix": {"get": 0.2, "put": 0.8}}
     restart = [{"kind": "restart", "at": "1s", "target": "leader"}]
     found = simulated({**LEASED, "workload": mix, "fault": restart})
-    assert found.history.faults[0].evidence[0].endswith("ended cleanly")
+    assert found.history.faults[0].evidence[0].endswith("shut down cleanly")
     analysis = analyse(found.history)
     assert analysis.availability["writes"].longest_outage_ns < 100_000_000  # no election timeout
     assert analysis.findings["linearizability"].verdict is Verdict.VALID

@@ -86,7 +86,7 @@ def test_a_replaced_node_stays_down_and_a_spare_takes_its_place() -> None:
     replaced = replace(fault(2, FaultKind.REPLACE, 300, 0, "n2"), spare="n6")
     simulated = run(killed, replaced, spares=1)
     assert record(simulated, 2).evidence == [
-        "n2 was down already",
+        "n2 was already down",
         "n6 was started",
         "n1 answered: heard of replace_member",
         "n6 is unspecified",
@@ -130,7 +130,7 @@ def test_a_replaced_node_stays_down_even_without_a_confirmation() -> None:
     replaced = replace(fault(1, FaultKind.REPLACE, 300, 0, "n2"), spare="n6")
     simulated = run(replaced, spares=1, leaderless="tests.support.harness.echo_core:mute")
     assert not record(simulated).effective
-    assert record(simulated).problem == "n5 refused: it was not done in time"
+    assert record(simulated).problem == "n5 refused: the command did not complete in time"
     started = [event.node for event in simulated.history.events if event.name == "role_changed"]
     assert sorted(started) == ["n1", "n2", "n3", "n4", "n5", "n6"], "n2 once"
     assert "n2" not in {replica.node for replica in simulated.history.contents}
@@ -184,7 +184,7 @@ def test_a_leader_that_stutters_is_slow_and_stays_the_leader() -> None:
     [stuttering] = slow.faults
     assert stuttering.effective, stuttering
     [text] = stuttering.evidence
-    assert text == f"{stuttering.nodes[0]} stood still 25 times for 20ms"
+    assert text == f"{stuttering.nodes[0]} was paused 25 times for 20ms"
     waited_ms = [
         (operation.complete_ns - operation.invoke_ns) / MILLISECOND_NS
         for operation in slow.operations
@@ -299,16 +299,16 @@ def test_clock_faults_are_injected_and_healed() -> None:
         clock_fault(3, "n3", 200, 1230, ClockFault(10 * MILLISECOND_NS, 0, 50 * MILLISECOND_NS)),
     )
     assert record(simulated).evidence == [
-        "the wall clock of n1 was right and is 2000.000 ms behind now",
-        "the wall clock of n1 was 2000.000 ms behind and is right again",
+        "the wall clock of n1 was correct and is 2000.000 ms behind now",
+        "the wall clock of n1 was 2000.000 ms behind and is correct again",
     ]
     assert record(simulated, 2).evidence == [
-        "the wall clock of n2 was right and is right now",
-        "the wall clock of n2 was 1.000 ms ahead and is right again",
+        "the wall clock of n2 was correct and is correct now",
+        "the wall clock of n2 was 1.000 ms ahead and is correct again",
     ]
     assert record(simulated, 3).evidence == [
-        "the wall clock of n3 was right and is 10.000 ms ahead now",
-        "the wall clock of n3 was 10.000 ms ahead and is right again",
+        "the wall clock of n3 was correct and is 10.000 ms ahead now",
+        "the wall clock of n3 was 10.000 ms ahead and is correct again",
     ], "after 20 jumps it is ahead again"
     assert all(fault_record.effective for fault_record in simulated.history.faults)
 
@@ -321,7 +321,7 @@ def test_slow_and_stalled_disks_leave_evidence() -> None:
     slow, stuck = record(simulated), record(simulated, 2)
     assert slow.effective, slow
     assert slow.evidence[0].endswith(" syncs of n1 took 20ms longer")
-    assert stuck.evidence == ["1 syncs of n2 were stuck"]
+    assert stuck.evidence == ["1 syncs of n2 were blocked"]
 
 
 def test_a_node_with_a_full_disk_exits_and_acknowledges_no_more_writes() -> None:

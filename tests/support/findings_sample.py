@@ -204,7 +204,7 @@ def good_findings(*, linearizable: Finding | None = None) -> dict[str, Finding]:
         finding("durability", "Acknowledged writes kept", "All 1,849 acknowledged writes read."),
         finding(
             "convergence",
-            "Replicas equal after healing",
+            "Converged after healing",
             "All 200 keys are equal on their replicas.",
         ),
     ]

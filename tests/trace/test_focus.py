@@ -76,7 +76,7 @@ def test_a_correct_read_is_not_blamed_for_a_concurrent_violation() -> None:
     script.write("c2", "k", 20, 40, kind=SWAP)
     read = script.read("c3", "k", 15, 30, first)
     read.seen[0].value = "vc1:1"
-    headline = "c3 looked at 0.015 s and found 991 in all accounts"
+    headline = "c3 read at 0.015 s and found a total balance of 991"
     for operations in ([read.index], [0, 1, read.index]):
         witness = Witness(f"{headline}. It was 1,000.", "k", operations, read.invoke_ns)
         assert witnessed(script.history, witness).headline == headline

@@ -268,7 +268,7 @@ def test_a_key_with_an_undone_delete_is_ranked_and_drawn() -> None:
     assert (result.worst_keys[0].key, result.worst_keys[0].undone) == ("k", 1)  # of one delete
     (vanished,) = result.vanished
     assert (vanished.write_id, vanished.cause) == (delete, "resurrected delete")
-    assert vanished.why == f"{first}, which it had read, can be read again"
+    assert vanished.why == f"{first}, which it had read, reappeared"
     assert not analyse(script.history).findings["conflicts"].promised
     assert result.space_time is not None
     assert result.space_time.why == "a deleted version reappeared here"

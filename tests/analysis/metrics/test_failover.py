@@ -270,7 +270,7 @@ def test_standby_events_of_the_primary_are_reported() -> None:
     script.event(2_050, "n3", "replication_changed", standby="n2", **lag)
     assert [(note.node, note.at_ns, note.words) for note in analyse(script.history).standbys] == [
         ("n3", at(2_050), "finds n2 lagging, 1 record and 400 ms behind"),
-        ("n3", at(2_100), "acknowledges alone from here on: n2 was silent"),
+        ("n3", at(2_100), "waits for no standby from now on: n2 was silent"),
     ]
 
 

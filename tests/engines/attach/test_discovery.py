@@ -277,8 +277,7 @@ def test_new_attach_prints_or_writes_the_site_file(tmp_path: Path) -> None:
     assert printed.exit_code == 0
     result = CliRunner().invoke(main, ["new", str(shop), "--attach", str(compose)])
     assert (
-        result.output
-        == f"{shop} is written; try: replication run real-crash --leader attach:{shop}\n"
+        result.output == f"wrote {shop}; try: replication run real-crash --leader attach:{shop}\n"
     )
     assert shop.read_text() == printed.output
     assert CliRunner().invoke(main, ["new"]).exit_code == 2

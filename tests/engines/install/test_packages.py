@@ -142,7 +142,7 @@ def test_every_system_is_listed() -> None:
 def test_built_in_backend_is_not_downloaded() -> None:
     result = CliRunner().invoke(main, ["systems", "--get", "raft"])
     assert result.exit_code == 2
-    assert "raft comes with replication" in result.output
+    assert "raft is built in" in result.output
 
 
 FAKE_MICROMAMBA = """#!/bin/sh

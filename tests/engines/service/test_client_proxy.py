@@ -440,7 +440,7 @@ def test_two_leaders_are_one_too_many() -> None:
         "n3": status(event_pb2.ROLE_FOLLOWER, 2, "n2"),
     }
     assert not_serving(found, found) == (
-        "not all follow one leader: some take n1 and others n2 for it"
+        "the nodes disagree on the leader: some follow n1 and others n2"
     )
     found["n1"] = status(event_pb2.ROLE_FOLLOWER, 2, "n2")
     assert not not_serving(found, found)

@@ -133,7 +133,7 @@ def test_async_loses_acknowledged_writes_and_the_old_primary_names_them() -> Non
         for item in event.fields["acknowledged"]
     }
     for witness in result.findings["durability"].witnesses:
-        assert "having acknowledged it" in witness.words
+        assert "after acknowledging it" in witness.words
     acknowledged = {
         operation.write_id for operation in history.operations if operation.outcome == "ok"
     }

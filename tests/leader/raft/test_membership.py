@@ -237,7 +237,7 @@ def test_one_change_at_a_time_and_not_before_the_leader_has_committed_in_its_ter
 @pytest.mark.parametrize(
     ("request_", "expected_text"),
     [
-        (remove("n9"), "'n9' is no member; members are n1, n2, n3"),
+        (remove("n9"), "'n9' is not a member; the members are n1, n2, n3"),
         (replace("n1", "n2"), "n2 cannot replace n1"),
         (replace("n3", ""), "replace_member needs a replacement node"),
         (add(""), "add_member needs a node"),

@@ -157,7 +157,7 @@ def test_both_halves_of_four_nodes_elect_a_leader_that_acknowledges(tmp_path: Pa
 
 def test_raftos_cannot_be_simulated() -> None:
     plan = load_scenario("raftos-specimen:raftos").plan
-    with pytest.raises(ConfigError, match="raftos runs code of its own"):
+    with pytest.raises(ConfigError, match="raftos cannot be simulated: it runs its own event loop"):
         simulate(plan, Family.LEADER)
 
 

@@ -98,7 +98,7 @@ def test_real_runs_skip_expectations_about_simulated_speed() -> None:
     real = simulated.on_real_nodes()
     assert {expectation.check for expectation in real.expectations} == {"linearizability"}
     assert len(real.expectations) < len(simulated.expectations)
-    assert "compare no designs" in real.remark
+    assert "don't use these rates to compare designs" in real.remark
     other = load_scenario("steady", []).plan
     assert other.on_real_nodes() is other
 

@@ -326,7 +326,7 @@ def test_compare_and_set_moves_with_its_key() -> None:
     ("body", "words"),
     [
         (replace_member("n1", "n2"), "n2 is a member already, it cannot replace n1"),
-        (remove("n9"), "'n9' is no member"),
+        (remove("n9"), "'n9' is not a member"),
         (replace_member("n1", ""), "needs the name of the node that comes"),
     ],
 )
@@ -388,7 +388,7 @@ def test_with_eager_rings_others_may_still_fetch_what_moved_away() -> None:
 def test_a_node_that_comes_back_does_not_undo_deletes(alive: bool) -> None:
     """Neither one that left in good order, nor one that was dead and hears of it when it returns.
 
-    While it is no member it is not asked whether a tombstone may be purged.
+    While it is not a member it is not asked whether a tombstone may be purged.
     """
     settings = replace(SETTINGS, w=3, purge=Purge.AFTER_REPAIR, tombstone_grace_ns=100 * MS)
     cluster = Cluster(settings, members=(*FOUR, "n5"))

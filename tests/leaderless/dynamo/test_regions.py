@@ -154,7 +154,7 @@ def test_random_scenarios_keep_the_level_and_draw_no_membership_changes() -> Non
     [
         ("cluster.regions=[]", '"local-quorum" needs regions; set for example cluster.regions'),
         ("cluster.nodes=5", "n is 3 in each region, but the smallest region has 2 of the nodes"),
-        ("cluster.leaderless=cassandra", '"local-quorum" is no level that cassandra offers'),
+        ("cluster.leaderless=cassandra", '"local-quorum" is not a consistency level for a'),
         ("cluster.leaderless=like:riak", "quorum is sloppy, expected strict"),
         ("leaderless.dynamo.per_region=false", "needs replicas in each region"),
         ("workload.consistency.leaderless.compare-and-set=LOCAL_QUORUM", "offers a compare-and"),

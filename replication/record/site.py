@@ -19,6 +19,7 @@ CHAPTERS = {  # pages in menu order; missing pages are skipped
     "Manual": (
         "docs/record",
         *(f"docs/{name}" for name in ("start", "scenarios", "results", "verdicts", "systems")),
+        *(f"docs/{name}" for name in ("databases", "attach", "models")),
         *(f"docs/{name}" for name in ("testing", "histories", "python", "commands", "figures")),
         "scenarios/README",
     ),

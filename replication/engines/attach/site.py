@@ -1,4 +1,4 @@
-"""The site file: a TOML description of an attached cluster (example in docs/systems.md)."""
+"""The site file: a TOML description of an attached cluster (example in docs/attach.md)."""
 
 import os
 import ssl

@@ -67,7 +67,7 @@ Guarantees, provided that disks do not lose synced data:
   version. Otherwise it may get a second dot. Reads never return the same write twice, but a version
   that others have replaced meanwhile can come back as their sibling.
 - No dot is used twice, even after data loss on disk: each process lifetime of a node (``life`` in
-  the code) is a separate actor. That adds about twenty bytes per restart of a coordinator to each
+  messages) is a separate actor. That adds about twenty bytes per restart of a coordinator to each
   key that it wrote in that lifetime.
 
 Differences from the paper (DeCandia et al., SOSP 2007):

@@ -278,7 +278,7 @@ class AntiEntropy:
 
 
 class _Answer:
-    """Builds a reply, split into messages of bounded size."""
+    """Builds an anti-entropy reply, split into messages of bounded size."""
 
     def __init__(self) -> None:
         self.messages: list[dynamo_pb2.AntiEntropy] = []

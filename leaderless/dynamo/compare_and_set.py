@@ -141,7 +141,7 @@ class Proposers:
             self._finish(round_, QuorumTimeout(len(round_.granted), round_.majority))
         else:
             # It was never proposed, so no other node can complete it.
-            text = f"gave up after {round_.attempts} ballots: others got in between, or no majority"
+            text = f"gave up after {round_.attempts} ballots: contention on the key, or no majority"
             self._finish(round_, Overloaded(text))
 
     def _retry_later(self, now: Instant, round_: _Round) -> None:
@@ -160,13 +160,13 @@ class Proposers:
     # The phases.
 
     def _prepare(self, now: Instant, round_: _Round) -> None:
-        """Phase 1a."""
+        """Start a new attempt: send a prepare request with a higher ballot (phase 1a)."""
         key, ring = round_.body.key, self._node.ring
         round_.replicas = ring.preference(key)
         moving = ring.moving(key) not in ((), round_.replicas)
         if moving or self._node.name not in round_.replicas:
             if round_.proposed == NO_BALLOT:
-                text = "the key is moving to other nodes: try again when it has arrived"
+                text = "the key is moving to other nodes: retry after the transfer ends"
                 self._finish(round_, Overloaded(text))
             else:
                 self._expire(round_)
@@ -180,7 +180,7 @@ class Proposers:
         self._ask(now, round_, dynamo_pb2.Paxos(prepare=ballot))
 
     def _propose(self, now: Instant, round_: _Round, proposal: dynamo_pb2.Proposal) -> None:
-        """Phase 2a."""
+        """Ask the acceptors to accept ``proposal`` (phase 2a)."""
         self._enter(round_, _Phase.PROPOSE)
         proposal.ballot.round, proposal.ballot.actor = round_.ballot
         round_.proposal = proposal
@@ -283,7 +283,7 @@ class Proposers:
         else:
             answer = self._judge(round_, round_.body, siblings, chosen)
         if answer is None:
-            assert isinstance(round_.body, storage_pb2.CompareAndSetRequest), "a read is answered"
+            assert isinstance(round_.body, storage_pb2.CompareAndSetRequest), "reads never propose"
             round_.own = True
             version = self._version(now, round_.body, siblings)
             write, _ = self._node.versioning.accept(siblings, version, siblings.vector)
@@ -312,12 +312,12 @@ class Proposers:
         if last == body.write_id.sequence:
             return storage_pb2.CompareAndSetResponse()
         if last > body.write_id.sequence:
-            text = f"write {last} of this client came first: this one is late, or was done long ago"
+            text = f"write {last} of this client is newer: this one is late or was applied long ago"
             return Indefinite("UNKNOWN", text)
         refusal = _mismatch(body, siblings)
         if refusal is not None and round_.proposed > rank(chosen.ballot):
             # No later proposal was chosen, so another node may still complete the previous one.
-            text = "the write was proposed, and the key holds something else without an order"
+            text = "the key holds another value, but the proposed write may still take effect"
             return Indefinite("UNKNOWN", text)
         return refusal
 
@@ -401,7 +401,7 @@ def _mismatch(body: storage_pb2.CompareAndSetRequest, held: Siblings) -> Conflic
     """Return why the condition does not hold, None if it does."""
     live = [version for version in shown(held) if not version.tombstone]
     if len(live) > 1:
-        return Conflict(f"the key has {len(live)} siblings: read it and write plainly")
+        return Conflict(f"the key has {len(live)} siblings: resolve with a normal put")
     if not body.HasField("expected"):
         return Conflict("the key exists") if live else None
     if not live:

@@ -70,7 +70,9 @@ class Coordinator:
                 self.require_room()
                 self._proposers.perform(now, origin, body, deadline_ns)
                 return
-            assert not isinstance(body, storage_pb2.CompareAndSetRequest), "it is conditional"
+            assert not isinstance(body, storage_pb2.CompareAndSetRequest), (
+                "compare-and-set uses Paxos"
+            )
             quorum = need(body, self._node.settings)
             quorum, targets = localize(self._node, body, quorum, self._targets(body))
             dead = self._require_alive(targets, quorum)
@@ -92,7 +94,7 @@ class Coordinator:
         """Raise Overloaded if ``pending_max`` requests are pending."""
         pending, limit = len(self._node.pending), self._node.settings.pending_max
         if pending >= limit:
-            raise Overloaded(f"{self._node.name} waits for {pending} answers, at most {limit}")
+            raise Overloaded(f"{self._node.name} has {pending} requests pending (max {limit})")
 
     def reissue(self, now: Instant) -> None:
         """Resend pending operations to the owners of their keys in the new ring.
@@ -301,7 +303,7 @@ class Forwarder:
                 return
             del replies[origin]  # a read: its reply may be large, so it is redone and not kept
         kind = message.WhichOneof("request")
-        assert kind is not None, "the nodes of a cluster run the same code"
+        assert kind is not None, "a forwarded message always contains a request"
         body: Forwardable = getattr(message, kind)
         primary = self._node.name in self._node.ring.preference(body.key)
         if not primary and not may_stand_in(body, self._node.settings):

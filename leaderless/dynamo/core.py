@@ -140,7 +140,7 @@ class DynamoCore:
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         """Handle a peer's message; the replies come with the next ``flush``."""
-        assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses our message type"
+        assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses DynamoMessage"
         self._advance(now)
         same_life = self._node.lives.get(sender) == message.life
         if not same_life:
@@ -182,7 +182,7 @@ class DynamoCore:
         if isinstance(body, control_pb2.CommandRequest):
             self._rings.submit(now, request_id, body, request.deadline_ns)
         elif request.deadline_ns <= now.monotonic_ns:
-            text = "the deadline passed before the operation was begun"
+            text = "the deadline passed before the operation started"
             self._node.fail(request_id, Overloaded(text))
         else:
             body = of_one_key(body)
@@ -274,19 +274,21 @@ class DynamoCore:
         clock is part of the name, in case the node gets the same random numbers at each start.
         """
         name, kind = self._membership.node, str(self._settings.versions)
-        incarnation = self._rng.getrandbits(48) ^ (now.wall_ns % 2**48)
+        actor_suffix = self._rng.getrandbits(48) ^ (now.wall_ns % 2**48)
         stored_owner = saved.get(META, b"node")
         if stored_owner is not None:
             owner = stored_owner.decode()
             stored_kind = (saved.get(META, b"versions") or b"").decode()
             if owner != name:
-                raise ConfigError([f"the store belongs to {owner}, this node is {name}"])
+                raise ConfigError([f"the store belongs to {owner}, but this node is {name}"])
             if stored_kind != kind:
-                raise ConfigError([f"the store holds versions = {stored_kind!r}, not {kind!r}"])
-        life = begin_life(saved, incarnation)
+                raise ConfigError(
+                    [f"the store was written with versions = {stored_kind!r}, not {kind!r}"]
+                )
+        life = begin_life(saved, actor_suffix)
         pairs = {b"node": name.encode(), b"versions": kind.encode()}
         writes = [life.record, *(Put(META, key, value) for key, value in pairs.items())]
-        return f"{name}#{incarnation:012x}", life, writes
+        return f"{name}#{actor_suffix:012x}", life, writes
 
     def _ring_changed(self, now: Instant) -> None:
         self._coordinator.reissue(now)

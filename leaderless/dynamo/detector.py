@@ -156,7 +156,7 @@ class PhiDetector(SilenceDetector):
         return round(self._threshold * log(10) * mean_ns)
 
     def phi(self, peer: NodeId, now_ns: int) -> float:
-        """Return how improbable the silence of ``peer`` is."""
+        """Return the suspicion level (phi) of ``peer`` for its current silence."""
         return (now_ns - self._heard_ns[peer]) / self._gaps[peer].mean_ns / log(10)
 
     def set_peers(self, peers: Iterable[NodeId], now_ns: int) -> None:

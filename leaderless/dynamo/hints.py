@@ -2,7 +2,7 @@
 
 A hint names a target and a key, but no version: the target gets the versions that this node holds
 at delivery time, and merging makes a late delivery harmless. A coordinator that is a primary keeps
-hints for primaries that did not acknowledge. A fallback node (``stand_in`` in the code) also keeps
+hints for primaries that did not acknowledge. A fallback node also keeps
 the versions, in a separate store, until the last hint that needs them is delivered.
 
 A target that seems alive gets its hints one page at a time. The next page is sent when the last is

@@ -6,7 +6,7 @@
 - With siblings (``dvv``) a version is dropped only for a write that had read it, never for a
   concurrent one. An update of a counter or a set also replaces the versions that it subsumes.
 - The context that a writer gets back includes what it had read: contexts only grow.
-- There is one ring of each epoch.
+- Each epoch has exactly one ring.
 - An acknowledged write is durable at every replica that the response names, unless a fallback node
   has handed it off since, or it was a delete that has been purged.
 
@@ -75,7 +75,7 @@ class DynamoInvariants:
             )
             if self._purges and any(state.is_deleted() for state in (siblings, *written)):
                 continue  # Its grace period may have ended while the node was down.
-            self._grows(node, place[1], siblings, _siblings(core, place), "forgot in a restart")
+            self._grows(node, place[1], siblings, _siblings(core, place), " in a restart")
         self._written[node].clear()
         self._held[node] = dict(self._durable[node])
 
@@ -122,7 +122,7 @@ class DynamoInvariants:
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         """Record a step's writes as durable and visible to other nodes."""
-        assert token is self._written[node].popleft(), "steps are released in their order"
+        assert token is self._written[node].popleft(), "steps are released in order"
         assert isinstance(token, list), "the token is what stepped returned"
         durable = self._durable[node]
         for place, siblings in token:
@@ -139,9 +139,9 @@ class DynamoInvariants:
                 durable[place] = siblings
 
     def replied(self, node: NodeId, body: RequestBody, result: Response | OperationError) -> None:
-        """Check that an acknowledged write is durable wherever the answer says."""
+        """Check that an acknowledged write is durable on every replica that the response names."""
         if isinstance(result, storage_pb2.CompareAndSetResponse):
-            assert isinstance(body, storage_pb2.CompareAndSetRequest), "the answer fits"
+            assert isinstance(body, storage_pb2.CompareAndSetRequest), "the response matches"
             # Each attempt to propose it has a dot, and one of them was chosen.
             dots = self._conditional[body.write_id.client_id, body.write_id.sequence]
             if not dots and not self._keeps_siblings:
@@ -159,14 +159,14 @@ class DynamoInvariants:
             vector = self._durable[replica.node].get((space, body.key), EMPTY).vector
             vector = vector.join(self._dropped.get((replica.node, body.key), NOTHING))
             assert any(vector.covers(*dot) for dot in dots), (
-                f"An acknowledged write is durable: {node} says that {replica.node} holds "
-                f"{_write(body.write_id)} of {body.key}, and its disk does not"
+                f"An acknowledged write is durable: {node} reported that {replica.node} stored "
+                f"write {_write(body.write_id)} of {body.key}, but it is not on that node's disk"
             )
 
     def _one_ring(self, node: NodeId, encoded: bytes) -> None:
         epoch = dynamo_pb2.RingState.FromString(encoded).epoch
         assert self._rings.setdefault(epoch, encoded) == encoded, (
-            f"There is one ring of each epoch: {node} goes by another of epoch {epoch}"
+            f"Each epoch has one ring: {node} uses a different ring for epoch {epoch}"
         )
 
     def _handed_over(self, node: NodeId, key: str, vector: VersionVector) -> None:
@@ -183,7 +183,7 @@ class DynamoInvariants:
         after = decode_context(body.key, result.context)
         assert after.includes(before.forgetting(CONTEXT_HOLES_MAX)), (
             f"Contexts only grow: the writer of {body.key} ({_write(write_id)}) had read {before}, "
-            f"and was told {after}"
+            f"but got back the context {after}"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
@@ -196,13 +196,13 @@ class DynamoInvariants:
         for dot, version in after.versions.items():
             if dot not in before.versions:
                 self._named(node, key, dot, version.write_id, before, after)
-        self._grows(node, key, before, after, "forgot")
+        self._grows(node, key, before, after, "")
         if not self._keeps_siblings:
             return
         superseded = self._superseded.get(key, NOTHING)
         for dot, version in before.versions.items():
             assert dot in after.versions or superseded.covers(*dot), (
-                f"A version goes only when a write that had read it comes: {node} dropped "
+                f"Only superseded versions are dropped: {node} dropped "
                 f"{_dot(dot)} of {key} (write {_write(version.write_id)}), which no writer had read"
             )
 
@@ -228,14 +228,14 @@ class DynamoInvariants:
             self._superseded[key] = self._superseded.get(key, NOTHING).join(context)
         else:
             assert first == name, (
-                f"A dot names one write: {_dot(dot)} of {key} was {first[0]}:{first[1]}, and "
-                f"{node} holds it as {name[0]}:{name[1]}"
+                f"A dot identifies one write: dot {_dot(dot)} of {key} belongs to write "
+                f"{first[0]}:{first[1]}, but {node} uses it for write {name[0]}:{name[1]}"
             )
 
     def _grows(self, node: NodeId, key: str, before: Siblings, after: Siblings, verb: str) -> None:
         assert after.vector.includes(before.vector), (
-            f"What a replica has seen only grows: {node} had seen {before.vector} of {key} and "
-            f"{verb} some of it: {after.vector}"
+            f"Version vectors only grow: the vector of {key} on {node} lost dots{verb}, "
+            f"from {before.vector} to {after.vector}"
         )
 
 

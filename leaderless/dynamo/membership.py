@@ -303,7 +303,9 @@ class Rings:
                 joining, leaving = body.replace_member.by, body.replace_member.node
         try:
             if joining is leaving is None:
-                raise InvalidRequest(f"dynamo does not offer {body.WhichOneof('command')}")
+                raise InvalidRequest(
+                    f"dynamo does not support the command {body.WhichOneof('command')}"
+                )
             if self._node.settings.per_region:
                 raise InvalidRequest("membership changes are not supported with per_region")
             self._change(now, request_id, deadline_ns, joining, leaving)
@@ -320,7 +322,7 @@ class Rings:
     ) -> None:
         """Begin a change of members, and answer when it is complete. Raises if it is impossible."""
         if joining == "":
-            raise InvalidRequest("a change needs the name of the node that comes")
+            raise InvalidRequest("a membership change needs the name of the joining node")
         state = self.state
         joint = self._node.settings.ring_changes is RingChanges.JOINT
         command = _Command(request_id, deadline_ns, state.epoch + 1 + joint, joining, leaving)
@@ -342,7 +344,7 @@ class Rings:
         node, unanswered = self._node, []
         for command in self._commands:
             if others:
-                text = f"another change became epoch {epoch}"
+                text = f"a concurrent membership change won epoch {epoch}"
                 node.outbox.reply(command.request_id, Overloaded(text))
             elif epoch >= command.epoch and not self.state.next_owners:
                 if command.joining is not None and command.joining not in self.state.owners:
@@ -370,7 +372,7 @@ class Rings:
 
     def _prepare(self, now: Instant) -> None:
         decree, key = self._decree, str(self.state.epoch + 1)
-        assert decree is not None, "there is something to propose"
+        assert decree is not None, "a ring proposal is pending"
         above = max(decree.seen, self._votes.promised(key))
         decree.ballot = above[0] + 1, self._node.actor
         decree.proposing, decree.best = False, dynamo_pb2.Proposal()

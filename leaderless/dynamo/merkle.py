@@ -48,7 +48,7 @@ def children(node: int) -> range:
 
 
 class MerkleTree:
-    """The tree of one partition."""
+    """The Merkle tree of one partition."""
 
     __slots__ = ("_keys", "_nodes")
 
@@ -61,7 +61,7 @@ class MerkleTree:
 
     @property
     def root(self) -> Digest:
-        """The XOR of all digests."""
+        """The root hash: the XOR of all key digests."""
         return self._nodes[0]
 
     def update(self, leaf: int, key: str, digest: Digest) -> None:

@@ -221,7 +221,7 @@ class Node:
     numbers: Iterator[int]  # request numbers, never reused after a restart
     peers: list[NodeId]  # the other members, in the same order everywhere
     detector: "Detector" = field(init=False)
-    lives: dict[NodeId, int] = field(default_factory=dict)  # last known ``life`` of each peer
+    lives: dict[NodeId, int] = field(default_factory=dict)  # last known lifetime of each peer
     counters: Counter[str] = field(default_factory=lambda: Counter(dict.fromkeys(COUNTERS, 0)))
     is_member: bool = True
     served_by: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
@@ -331,7 +331,7 @@ class Node:
                 return
 
     def observe(self, happened: Message) -> None:
-        """Wrap ``happened`` in an event, add it to the history, and count it."""
+        """Wrap ``happened`` in an ``Event``, add it to the history, and count it."""
         self.record(event_of(happened))
 
     def record(self, event: event_pb2.Event) -> None:

@@ -25,7 +25,7 @@ def rank(ballot: dynamo_pb2.Ballot) -> Rank:
 
 
 class Acceptors:
-    """The acceptors of one node."""
+    """Paxos acceptor state of one node, with one record per key."""
 
     def __init__(self, encoded: Callable[[str], bytes], space: str = SPACE) -> None:
         self._space = space
@@ -95,7 +95,7 @@ class Acceptors:
             self.changed[key] = None
 
     def answer(self, message: dynamo_pb2.Paxos) -> dynamo_pb2.Paxos:
-        """Return the answer to a proposer."""
+        """Handle a prepare or propose request; return the reply to the proposer."""
         key = message.key
         answer = dynamo_pb2.Paxos(number=message.number, key=key)
         match message.WhichOneof("step"):

@@ -24,7 +24,7 @@ Answer: TypeAlias = StorageResponse | OperationError
 
 
 def counts(node: NodeId, group: tuple[NodeId, ...], targets: Targets) -> bool:
-    """Return whether the answer of ``node`` counts for one of two sets of replicas."""
+    """Return whether the answer of ``node`` counts for ``group``, the old or the new owners."""
     return node in group or node in targets.stand_ins
 
 
@@ -130,11 +130,11 @@ def _level(body: Body, settings: DynamoSettings, default: int) -> int:
             return settings.replicas
         case storage_pb2.CONSISTENCY_ANY:
             if isinstance(body, storage_pb2.GetRequest):
-                raise InvalidRequest("ANY is a level of writes: a hint answers no read")
+                raise InvalidRequest("ANY is for writes only: hints cannot serve reads")
             if settings.hints is Hints.OFF:
-                raise InvalidRequest("ANY counts hints, and hints are off in this cluster")
+                raise InvalidRequest("ANY counts hints, but hints are off in this cluster")
             return 1
-    raise InvalidRequest(f"the consistency level {body.consistency} is not offered")
+    raise InvalidRequest(f"the consistency level {body.consistency} is unsupported")
 
 
 def may_stand_in(body: Forwardable, settings: DynamoSettings) -> bool:
@@ -146,7 +146,7 @@ def may_stand_in(body: Forwardable, settings: DynamoSettings) -> bool:
 
 @dataclass(slots=True)
 class AcceptedWrite:
-    """A write with its dot."""
+    """A write that the coordinator has accepted and assigned a dot."""
 
     key: str
     dot: Dot
@@ -322,26 +322,26 @@ class PendingTable:
         return len(self._items)
 
     def add(self, item: Item, deadline_ns: int, overdue: Callable[[Instant, Item], None]) -> int:
-        """Add ``item``; return its number. ``overdue`` is called if it is open at the deadline."""
+        """Add a request; return its number. ``overdue`` is called if it times out."""
         number = next(self._numbers)
         self._items[number] = item
         heappush(self._deadlines, (deadline_ns, number, overdue))
         return number
 
     def get(self, number: int) -> Pending | None:
-        """Return the item of this number, None if it is no longer open."""
+        """Return the pending request with this number, None if it has finished."""
         return self._items.get(number)
 
     def items(self) -> list[tuple[int, Pending]]:
-        """Return all open items with their numbers."""
+        """Return all pending requests with their numbers."""
         return list(self._items.items())
 
     def remove(self, number: int) -> None:
-        """Close an item."""
+        """Remove a finished request."""
         del self._items[number]
 
     def wake(self, now: Instant) -> None:
-        """Close the items whose deadline has passed, oldest first."""
+        """Time out the requests whose deadline has passed, oldest first."""
         while self._deadlines and self._deadlines[0][0] <= now.monotonic_ns:
             _, number, overdue = heappop(self._deadlines)
             item = self._items.pop(number, None)
@@ -349,7 +349,7 @@ class PendingTable:
                 overdue(now, item)
 
     def wake_at(self) -> int | None:
-        """Return the earliest deadline of an open item."""
+        """Return the earliest deadline of a pending request."""
         while self._deadlines and self._deadlines[0][1] not in self._items:
             heappop(self._deadlines)
         return self._deadlines[0][0] if self._deadlines else None

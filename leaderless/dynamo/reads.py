@@ -75,7 +75,7 @@ def digest_of(encoded: bytes) -> bytes:
 
 
 class Reads:
-    """The reads that this node coordinates."""
+    """Coordinates quorum reads and their read repair."""
 
     def __init__(self, node: Node, handoff: Handoff) -> None:
         self._node = node
@@ -300,7 +300,7 @@ class Reads:
             self._node.observe(repaired)
         read = None if repair.read is None else self._node.pending.get(repair.read)
         if isinstance(read, PendingRead) and repair.read is not None:
-            assert read.repaired is not None, "this repair is part of the read"
+            assert read.repaired is not None, "a blocking repair has set its versions"
             read.confirmed.append(repair.replica)
             read.answers[repair.replica] = read.repaired
             self._reply_if_repaired(now, read)

@@ -75,7 +75,7 @@ class Ring:
         return position(key) * len(self.preferences) >> HASH_BITS
 
     def preference(self, key: str) -> tuple[NodeId, ...]:
-        """Return the N nodes that hold ``key``, the first owner first."""
+        """Return the preference list of ``key``: its N primaries, in ring order."""
         return self.preferences[position(key) * len(self.preferences) >> HASH_BITS]
 
     def shared(self, one: NodeId, other: NodeId) -> list[int]:
@@ -192,7 +192,7 @@ def members_of(state: dynamo_pb2.RingState) -> list[NodeId]:
 
 
 def change_words(joining: NodeId | None, leaving: NodeId | None) -> str:
-    """Return the answer to an operator whose change is done."""
+    """Return the reply to a completed membership command, such as "n5 has joined"."""
     joined = [f"{joining} has joined"] * (joining is not None)
     left = [f"{leaving} has left"] * (leaving is not None)
     return " and ".join(joined + left)
@@ -200,7 +200,7 @@ def change_words(joining: NodeId | None, leaving: NodeId | None) -> str:
 
 def under_way(state: dynamo_pb2.RingState) -> Overloaded:
     """Return the error for a ring change requested while another is in progress."""
-    return Overloaded(f"another change of the ring is under way at epoch {state.epoch}")
+    return Overloaded(f"another membership change is in progress (epoch {state.epoch})")
 
 
 def next_ring(
@@ -217,13 +217,14 @@ def next_ring(
     if state.next_owners and not (replaces and leaving in members):
         raise under_way(state)
     if joining is not None and joining in members:
-        raise InvalidRequest(f"{joining} is a member already, it cannot replace {leaving}")
+        raise InvalidRequest(f"{joining} is already a member, so it cannot replace {leaving}")
     if leaving is not None and leaving not in members:
         raise NoMember(leaving, ", ".join(members))
     count = len(members) + (joining is not None) - (leaving is not None)
     if count < n or count > len(state.owners):
         raise InvalidRequest(
-            f"{count} members would be left, expected n = {n} to partitions = {len(state.owners)}"
+            f"the cluster would have {count} members, expected at least n = {n} "
+            f"and at most partitions = {len(state.owners)}"
         )
     future_owners = state.next_owners or state.owners
     owners = reclaim(future_owners, joining, leaving if leaving in future_owners else None)

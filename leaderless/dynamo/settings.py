@@ -72,14 +72,14 @@ class ReadRepair(StrEnum):
 
 
 class Fanout(StrEnum):
-    """Which replicas a read asks, and for what."""
+    """Read fan-out: full reads from all replicas, or digest reads from R of them."""
 
     ALL = "all"  # all N for their versions
     DIGEST = "digest"  # R of them, all but this node for a digest
 
 
 class Quorum(StrEnum):
-    """Which nodes count for a quorum."""
+    """Strict or sloppy quorum: whether fallback nodes count."""
 
     STRICT = "strict"  # primaries, the N nodes that own the key
     SLOPPY = "sloppy"  # the first N healthy nodes: fallbacks substitute for dead primaries
@@ -102,7 +102,7 @@ class Detection(StrEnum):
 
 
 class CompareAndSet(StrEnum):
-    """Whether there are conditional writes and linearizable reads."""
+    """Whether compare-and-set and linearizable reads are supported."""
 
     PAXOS = "paxos"  # the replicas of a key agree by Paxos
     REFUSED = "refused"
@@ -141,52 +141,50 @@ class DynamoSettings:
     n: int = setting(3, "replicas of each key (N)")
     r: int = setting(2, "replicas that a read waits for (R)")
     w: int = setting(2, "replicas that a write waits for (W)")
-    pr: int = setting(0, "of the R, at least this many must be primaries")
-    pw: int = setting(0, "of the W, at least this many must be primaries")
+    pr: int = setting(0, "minimum primaries among the R replicas (PR)")
+    pw: int = setting(0, "minimum primaries among the W replicas (PW)")
     quorum: Quorum = setting(
-        Quorum.STRICT, "strict: only primaries count; sloppy: others may stand in"
+        Quorum.STRICT, "strict: only primaries count; sloppy: fallback nodes too"
     )
     per_region: bool = setting(False, "keep N replicas in each region; local-quorum implies it")
     region_members: str = setting(
         "", 'per_region: the nodes of each region, "n1 n3, n2 n4"; default: by cluster.regions'
     )
-    partitions: int = setting(64, "partitions of the ring")
+    partitions: int = setting(64, "partitions of the consistent-hashing ring")
     versions: Versions = setting(
         Versions.DVV, "dvv, version_vector: keep siblings; lww, hlc: keep one version"
     )
     read_repair: ReadRepair = setting(
-        ReadRepair.ASYNC, "reads repair stale replicas: off, async, blocking"
+        ReadRepair.ASYNC, "read repair of stale replicas: off, async, blocking"
     )
-    repairs_max: int = setting(1_000, "read repairs in progress at a node, at most")
+    repairs_max: int = setting(1_000, "maximum concurrent read repairs per node")
     read_fanout: Fanout = setting(
         Fanout.ALL, "all: read N replicas; digest: read R, and only one in full"
     )
     hedge_after_ns: int | None = setting(
-        None, "digest: time after which one more replica is asked", "20ms"
+        None, "digest: delay before a hedged read to one more replica", "20ms"
     )
     hedge_percentile: float | None = setting(
-        None, "digest: the same, as a percentile of recent reads", 95.0, unit="percentile"
+        None, "digest: hedging delay as a percentile of read latency", 95.0, unit="percentile"
     )
-    heartbeat_ns: int = setting(100 * MILLISECOND_NS, "how often a node sends a heartbeat")
+    heartbeat_ns: int = setting(100 * MILLISECOND_NS, "heartbeat interval")
     suspect_after_ns: int = setting(
-        500 * MILLISECOND_NS, "silence after which a node counts as dead"
+        500 * MILLISECOND_NS, "silence: timeout after which a node is suspected"
     )
-    detector: Detection = setting(
-        Detection.SILENCE, "how dead nodes are detected: silence, phi, swim"
-    )
-    phi_threshold: float = setting(8.0, "phi: 8 is a silence with probability 10**-8")
-    probe_ns: int = setting(200 * MILLISECOND_NS, "swim: time between probes")
+    detector: Detection = setting(Detection.SILENCE, "failure detector: silence, phi, swim")
+    phi_threshold: float = setting(8.0, "phi: suspicion threshold; 8 means probability 10**-8")
+    probe_ns: int = setting(200 * MILLISECOND_NS, "swim: probe interval")
     probe_timeout_ns: int = setting(
-        100 * MILLISECOND_NS, "swim: time after which others are asked to probe too"
+        100 * MILLISECOND_NS, "swim: timeout before indirect probes are sent"
     )
-    indirect_probes: int = setting(3, "swim: how many others are asked")
-    suspicion_multiplier: int = setting(4, "swim: shortest suspicion, in probe intervals")
-    local_health: bool = setting(True, "swim: a slow node gives others more time")
+    indirect_probes: int = setting(3, "swim: nodes asked to probe indirectly")
+    suspicion_multiplier: int = setting(4, "swim: minimum suspicion timeout, in probe intervals")
+    local_health: bool = setting(True, "swim: a slow node extends its timeouts (Lifeguard)")
     gossip_ns: int = setting(
-        40 * MILLISECOND_NS, "swim: time between gossip messages; 0: only with probes"
+        40 * MILLISECOND_NS, "swim: gossip interval; 0: only piggyback on probes"
     )
     push_pull_ns: int = setting(
-        6_000 * MILLISECOND_NS, "swim: time between full exchanges of two nodes"
+        6_000 * MILLISECOND_NS, "swim: interval of full state exchanges with a peer"
     )
     read_timeout_ns: int = setting(
         500 * MILLISECOND_NS, "how long a read waits for replicas, within its deadline"
@@ -195,37 +193,41 @@ class DynamoSettings:
         500 * MILLISECOND_NS, "how long a write waits for replicas, within its deadline"
     )
     retransmit_ns: int = setting(
-        50 * MILLISECOND_NS, "shortest wait before an unanswered request is resent; 0: never"
+        50 * MILLISECOND_NS, "minimum wait before resending an unanswered request; 0: never"
     )
     compare_and_set: CompareAndSet = setting(
         CompareAndSet.PAXOS, "conditional writes: paxos among the replicas, or refused"
     )
     ring_changes: RingChanges = setting(
-        RingChanges.JOINT, "joint: old owners count until the data has moved; eager: not"
+        RingChanges.JOINT, "joint: old owners vote until data has moved; eager: switch at once"
     )
     transfer_bytes_per_s: int = setting(
-        8 * 1024 * 1024, "how fast a node receives moved partitions"
+        8 * 1024 * 1024, "rate limit per node for receiving moved partitions"
     )
     anti_entropy_ns: int = setting(
-        2_000 * MILLISECOND_NS, "time between comparisons with a peer (Merkle trees); 0: never"
+        2_000 * MILLISECOND_NS, "interval of Merkle tree comparisons with a peer; 0: never"
     )
-    anti_entropy_bytes_per_s: int = setting(1024 * 1024, "how fast a node sends the differences")
-    hints: Hints = setting(Hints.DURABLE, "hints for a dead primary: off, buffered, durable")
+    anti_entropy_bytes_per_s: int = setting(1024 * 1024, "rate limit per node for anti-entropy")
+    hints: Hints = setting(Hints.DURABLE, "hinted handoff: off, buffered, durable")
     hint_flush_ns: int = setting(10 * SECOND_NS, "buffered: how often hints are written to disk")
-    hint_window_ns: int = setting(3 * HOUR_NS, "no new hints once the oldest has waited this long")
+    hint_window_ns: int = setting(
+        3 * HOUR_NS, "no new hints for a node once its oldest is this old"
+    )
     hint_expiry_ns: int = setting(24 * HOUR_NS, "age at which a hint is dropped")
-    hints_max: int = setting(100_000, "hints for one node, at most")
-    hint_bytes_per_s: int = setting(1024 * 1024, "how fast a node receives its hints; 0: no limit")
-    pending_max: int = setting(10_000, "unanswered requests of a node to others, at most")
-    purge: Purge = setting(
-        Purge.NEVER, "when a deleted key is forgotten: never, time, after_repair"
+    hints_max: int = setting(100_000, "maximum hints per target node")
+    hint_bytes_per_s: int = setting(
+        1024 * 1024, "rate limit per node for receiving hints; 0: no limit"
     )
-    tombstone_grace_ns: int = setting(240 * HOUR_NS, "age at which a delete may be purged")
+    pending_max: int = setting(10_000, "maximum pending requests from a node to its peers")
+    purge: Purge = setting(Purge.NEVER, "when tombstones are purged: never, time, after_repair")
+    tombstone_grace_ns: int = setting(240 * HOUR_NS, "age at which a tombstone may be purged")
     resolve: Resolve = setting(
-        Resolve.SIBLINGS, "what a read makes of siblings: siblings, lww, max, union"
+        Resolve.SIBLINGS, "how a read resolves siblings: siblings, lww, max, union"
     )
-    siblings_warn: int = setting(25, "a key with more siblings is reported (Riak: 25)")
-    siblings_max: int = setting(100, "writes that would leave more siblings fail (Riak: 100)")
+    siblings_warn: int = setting(25, "warn about keys with more siblings than this (Riak: 25)")
+    siblings_max: int = setting(
+        100, "refuse writes that would exceed this many siblings (Riak: 100)"
+    )
 
     @property
     def region_nodes(self) -> Regions:
@@ -266,7 +268,7 @@ class DynamoSettings:
             yield from self._region_problems(members)
         if not members <= self.partitions <= PARTITIONS_MAX:
             yield (
-                f"partitions is {self.partitions}, expected {members}, the number of members, "
+                f"partitions is {self.partitions}, expected {members} (the number of members) "
                 f"to {PARTITIONS_MAX}"
             )
         for field in fields(self):
@@ -284,7 +286,7 @@ class DynamoSettings:
                 elif value:
                     yield f"{name} is {value} ns, expected 0 or at least 1 ms"
         if self.quorum == Quorum.SLOPPY and self.hints == Hints.OFF:
-            yield "quorum is sloppy and hints are off, expected hints for who stands in to keep"
+            yield "quorum is sloppy and hints are off, but fallback nodes need hints; turn them on"
         if self.suspect_after_ns < 3 * self.heartbeat_ns:
             yield (
                 f"suspect_after is {self.suspect_after_ns} ns, "
@@ -300,7 +302,7 @@ class DynamoSettings:
         if self.resolve != Resolve.SIBLINGS and self.versions in (Versions.LWW, Versions.HLC):
             yield (
                 f"resolve is {self.resolve} and versions is {self.versions}, "
-                "expected dvv or version_vector: the others keep one version"
+                "expected dvv or version_vector: lww and hlc keep no siblings to resolve"
             )
         hedges = [
             name
@@ -313,7 +315,7 @@ class DynamoSettings:
         if len(hedges) == 2:
             yield "hedge_after and hedge_percentile are both set, expected one of them"
         if hedges and self.read_fanout is not Fanout.DIGEST:
-            yield f"{hedges[0]} is set, expected read_fanout = digest with it: all are asked anyway"
+            yield f"{hedges[0]} is set, but hedged reads need read_fanout = digest"
         if self.hedge_percentile is not None and not 50 <= self.hedge_percentile < 100:
             yield f"hedge_percentile is {self.hedge_percentile}, expected 50 to less than 100"
 
@@ -395,21 +397,21 @@ def _sentence(settings: DynamoSettings) -> str:
     conflict = _conflict_words(settings)
     overlap, counted = r + w, f"R={r} + W={w}"
     if settings.quorum == Quorum.SLOPPY:
-        conflict += ", those that stand in for dead primaries included"
+        conflict += ", counting fallback nodes for dead primaries"
         overlap = settings.pr + settings.pw
         counted = f"PR={settings.pr} + PW={settings.pw}"
     if overlap > n and settings.resolve == Resolve.MAX:
         return f"A read may return an older, greater value, although {counted} > N={n}; {conflict}."
     if overlap > n:
         keeps_all = settings.versions.keeps_siblings and settings.resolve in _SHOW_ALL
-        seen = "or a successor" if keeps_all else "or one that wins over it"
-        unseen = ", but a write that failed or is under way may be seen and then unseen"
+        seen = "or a successor" if keeps_all else "or one that overrides it"
+        unseen = ", but a failed or unfinished write may appear and then disappear"
         strict = settings.quorum == Quorum.STRICT
         if settings.read_repair == ReadRepair.BLOCKING and strict and n < 2 * r:
-            unseen = ", and what a read at the default level has shown no later one unsees"
+            unseen = ", and reads at the default level are monotonic"
         if settings.ring_changes == RingChanges.EAGER:
             unseen += (
-                ", and while nodes come and go it may ask new ones that have fetched nothing yet"
+                ", and during a membership change a read may ask new owners that have no data yet"
             )
         return (
             f"A read sees every write acknowledged before it {seen} ({counted} > N={n}){unseen}; "
@@ -417,8 +419,8 @@ def _sentence(settings: DynamoSettings) -> str:
         )
     if settings.quorum == Quorum.SLOPPY:
         return (
-            f"A read may return stale values: of the R={r} and W={w} nodes that answer some may "
-            f"stand in for primaries; {conflict}."
+            f"A read may return stale values: the R={r} and W={w} nodes that answer may include "
+            f"fallback nodes; {conflict}."
         )
     return f"A read may return stale values (R={r} + W={w} <= N={n}); {conflict}."
 
@@ -429,26 +431,28 @@ _SHOW_ALL = (Resolve.SIBLINGS, Resolve.UNION)
 def _conflict_words(settings: DynamoSettings) -> str:
     if settings.versions == Versions.LWW:
         return (
-            "of concurrent writes the greatest wall clock wins and the others vanish, "
-            "acknowledged or not"
+            "the concurrent write with the latest wall-clock timestamp wins and the others are "
+            "lost, even if acknowledged"
         )
     if settings.versions == Versions.HLC:
         return (
-            "of concurrent writes the greatest hybrid clock wins and the others vanish, "
-            "acknowledged or not; a write wins over what its writer or its coordinator had read"
+            "the concurrent write with the latest hybrid-clock timestamp wins and the others are "
+            "lost, even if acknowledged; a write overrides all versions that its client or "
+            "coordinator had read"
         )
     description = (
-        "concurrent writes are kept as siblings, so no acknowledged write is lost while fewer "
-        f"than W={settings.w} disks are"
+        "concurrent writes are kept as siblings, so no acknowledged write is lost as long as "
+        f"fewer than W={settings.w} disks are lost"
     )
     if settings.versions == Versions.VERSION_VECTOR:
-        description += ", but versions that were superseded are kept beside them"
+        description += ", but superseded versions are kept as siblings too"
     if settings.purge == Purge.TIME:
         description += (
-            ", except that deletes are undone by copies that were away for longer than their grace"
+            ", except that a copy that returns after the tombstone grace period undoes a delete"
         )
     if settings.resolve not in _SHOW_ALL:
         description += (
-            f"; a read shows one of them ({settings.resolve}) and its next write buries the others"
+            f"; a read returns one sibling ({settings.resolve}), and the client's next write "
+            "overwrites the others"
         )
     return description

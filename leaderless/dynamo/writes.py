@@ -38,7 +38,7 @@ def store_of(number: int, write: AcceptedWrite | ChosenWrite, encoded: bytes) ->
 
 
 class Writes:
-    """The writes that this node coordinates."""
+    """Coordinates quorum writes, and stores hints for replicas that miss them."""
 
     def __init__(self, node: Node, handoff: Handoff) -> None:
         self._node = node
@@ -63,7 +63,7 @@ class Writes:
         if absent is not None:
             refusal = self._handoff.refusal(now, absent, body.key)
             if refusal is not None:
-                raise Overloaded(f"{node.name} takes no hint for {absent}: {refusal}")
+                raise Overloaded(f"{node.name} refused hints for {absent}: {refusal}")
         write = self._accept(now, body, stand_in=absent is not None)
         node.counters["writes"] += 1
         encoded = encode(write.siblings)
@@ -165,7 +165,7 @@ class Writes:
     ) -> AcceptedWrite:
         """Return the write for a counter or set update (see ``counters_and_sets``)."""
         node = self._node
-        assert node.settings.versions is Versions.DVV, "updates are refused before (``promises``)"
+        assert node.settings.versions is Versions.DVV, "CRDT updates are only admitted with dvv"
         counters_and_sets.require_form(body)
         version = counters_and_sets.recognised(held, body, node.actor)
         if version is not None:
@@ -176,7 +176,7 @@ class Writes:
                     f"the set has {size} bytes, expected at most {VALUE_BYTES_MAX} before an add"
                 )
             if body.update == counters_and_sets.REMOVE and not held.vector.includes(context):
-                raise Overloaded(f"{node.name} has not seen what is to be removed: try again")
+                raise Overloaded(f"{node.name} has not seen the element to remove: try again")
             version = self._new_version(now, body, held, context)
             version.value = counters_and_sets.value_of(held, body, node.actor)
             version.tombstone = body.update == counters_and_sets.REMOVE

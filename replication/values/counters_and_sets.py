@@ -42,7 +42,7 @@ WriteName = tuple[str, int]  # client and sequence
 
 
 def amount_of(value: bytes) -> int:
-    """Return what an increment adds. Raises InvalidRequest for anything but a decimal integer."""
+    """Return the amount of an increment. Raises InvalidRequest for anything but a decimal integer."""
     digits = value.removeprefix(b"-")
     if not digits.isdigit() or len(digits) > _DIGITS_MAX or int(digits) > AMOUNT_MAX:
         raise InvalidRequest(
@@ -56,9 +56,9 @@ def require_form(body: storage_pb2.PutRequest) -> None:
     if body.update == INCREMENT:
         amount_of(body.value)
     elif body.update not in (ADD, REMOVE):
-        raise InvalidRequest(f"the update {body.update} is not offered")
+        raise InvalidRequest(f"the update {body.update} is unsupported")
     elif not body.value or SEPARATOR in body.value:
-        raise InvalidRequest("an element has at least one byte, and no comma")
+        raise InvalidRequest("a set element must be non-empty, with no comma")
 
 
 def recognised(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> Version | None:
@@ -73,7 +73,7 @@ def recognised(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> Vers
 
 
 def value_of(held: Siblings, body: storage_pb2.PutRequest, actor: str) -> bytes:
-    """Return the value of the version that ``actor`` makes of an update."""
+    """Return the value of the new version that ``actor`` creates for an update."""
     if body.update == ADD:
         return body.value
     return _tally(held, body, actor).SerializeToString() if body.update == INCREMENT else b""

@@ -97,7 +97,7 @@ class VersionVector:
         return VersionVector(tops)
 
     def with_dot(self, actor: str, counter: int) -> "VersionVector":
-        """Return these dots and one more."""
+        """Return a copy of this vector with one more dot."""
         top = self.tops.get(actor, 0)
         if counter == top + 1:
             return VersionVector({**self.tops, actor: counter}, self.holes)
@@ -182,7 +182,7 @@ def vector_of(message: versions_pb2.VersionVector) -> VersionVector:
             bounds = tuple(entry.holes)
             ascending = all(low < high for low, high in zip((0, *bounds), bounds, strict=False))
             if len(bounds) % 2 or not ascending or bounds[-1] > entry.top:
-                raise ValueError(f"the holes of {entry.actor} are {bounds}, its top {entry.top}")
+                raise ValueError(f"invalid holes {bounds} for {entry.actor} (top {entry.top})")
             holes[entry.actor] = bounds
     return VersionVector(tops, holes)
 
@@ -192,7 +192,7 @@ Version: TypeAlias = storage_pb2.Version
 
 
 class Versions(StrEnum):
-    """What happens to concurrent writes of a key."""
+    """Conflict resolution strategy for concurrent writes of a key."""
 
     DVV = "dvv"  # kept as siblings; superseded versions are dropped
     VERSION_VECTOR = "version_vector"  # kept as siblings, with many superseded versions
@@ -206,7 +206,7 @@ class Versions(StrEnum):
 
     @property
     def summary(self) -> str:
-        """The conflict handling as column heads show it."""
+        """Short label of the strategy for column headings."""
         return {"dvv": "siblings", "lww": "LWW", "hlc": "LWW (HLC)"}.get(self, "siblings (VV)")
 
 
@@ -349,7 +349,7 @@ class ServerVectors(DottedVersions):
     """
 
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the one that descends from the other, or the siblings of both.
+        """Keep the state that descends from the other, or else the siblings of both.
 
         Not associative: a sibling that is dropped in one merge order may survive in another. The
         replicas still converge, since states with equal vectors merge to the union of their
@@ -377,7 +377,7 @@ class ServerVectors(DottedVersions):
         return held, held.vector if len(held.versions) == 1 else context
 
     def staying(self, held: Siblings, context: VersionVector) -> int:
-        """Return how many versions stay: all or none."""
+        """Return how many versions remain as siblings: all or none."""
         return 0 if context.includes(held.vector) else len(held.versions)
 
 
@@ -392,7 +392,7 @@ class LastWriteWins(Versioning):
         self._last_ns = 0
 
     def merge(self, held: Siblings, incoming: Siblings) -> Siblings:
-        """Keep the greater version."""
+        """Keep the version with the greater timestamp."""
         vector = held.vector.join(incoming.vector)
         winner = max(held, incoming, key=_rank)
         return _one_of(held, incoming, Siblings(winner.versions, vector, winner.seen))
@@ -437,12 +437,12 @@ _RULES: Final[Mapping[Versions, Callable[[], Versioning]]] = {
 
 
 def versioning(kind: Versions) -> Versioning:
-    """Return the rules of ``kind``."""
+    """Return a new conflict resolution strategy of this ``kind``."""
     return _RULES[kind]()
 
 
 def _rank(siblings: Siblings) -> tuple[int, Dot]:
-    """Return what last-write-wins compares; a key without a version is older than any."""
+    """Return the sort key for last-write-wins; a key without a version is older than any."""
     for dot, version in siblings.versions.items():
         return version.timestamp_ns, dot
     return -(2**63), ("", 0)
@@ -514,7 +514,7 @@ def encode_context(key: str, vector: VersionVector, timestamp_ns: int = 0) -> by
 
 
 def decode_context(key: str, context: bytes) -> VersionVector:
-    """Return what the client has seen of ``key``.
+    """Return the version vector in a client's causal context for ``key``.
 
     Raises InvalidRequest for a malformed context, or the context of another key.
     """

@@ -196,7 +196,7 @@ def test_one_change_at_a_time() -> None:
     cluster.deliver(only=lambda one, other: "n5" not in (one, other))
     refused = cluster.result("n2", add("n6"))
     assert isinstance(refused, Overloaded)
-    assert "under way" in refused.message
+    assert "in progress" in refused.message
 
 
 def test_change_that_is_asked_for_again_is_answered_like_the_first() -> None:
@@ -325,9 +325,9 @@ def test_compare_and_set_moves_with_its_key() -> None:
 @pytest.mark.parametrize(
     ("body", "words"),
     [
-        (replace_member("n1", "n2"), "n2 is a member already, it cannot replace n1"),
-        (remove("n9"), "'n9' is not a member"),
-        (replace_member("n1", ""), "needs the name of the node that comes"),
+        (replace_member("n1", "n2"), "n2 is already a member, so it cannot replace n1"),
+        (remove("n9"), "'n9' is no member"),
+        (replace_member("n1", ""), "needs the name of the joining node"),
     ],
 )
 def test_impossible_changes_are_refused(body: control_pb2.CommandRequest, words: str) -> None:
@@ -340,7 +340,7 @@ def test_last_n_members_stay() -> None:
     cluster = Cluster(SETTINGS, members=("n1", "n2", "n3"))
     refused = cluster.result("n1", remove("n2"))
     assert isinstance(refused, InvalidRequest)
-    assert "2 members would be left, expected n = 3" in refused.message
+    assert "would have 2 members, expected at least n = 3" in refused.message
 
 
 # The anomaly.

@@ -158,7 +158,7 @@ def test_a_node_that_dies_while_another_joins_is_replaced_and_both_changes_end()
     joined = cluster.send("n1", add("n6"), timeout_ns=60 * SECOND)
     cluster.run(5 * SECOND)
     assert joined not in cluster.replies
-    assert "under way" in str(cluster.result("n3", add("n7")))
+    assert "in progress" in str(cluster.result("n3", add("n7")))
     number = begun(cluster, replace_member("n2", "n7"), "n3", "n7")
     cluster.run(100 * MS)
     assert joined not in cluster.replies, "epochs went on, and data moves still"

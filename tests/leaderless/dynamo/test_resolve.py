@@ -131,13 +131,13 @@ def test_one_version_kinds_refuse_merges() -> None:
 def test_promises_name_what_each_kind_loses() -> None:
     default = DynamoSettings()
     hybrid = backend.promises(replace(default, versions=Versions.HLC), 3).sentence
-    assert "hybrid clock wins" in hybrid
+    assert "hybrid-clock timestamp wins" in hybrid
     assert (
-        "superseded are kept"
+        "superseded versions are kept"
         in backend.promises(replace(default, versions=Versions.VERSION_VECTOR), 3).sentence
     )
     buried = backend.promises(replace(default, resolve=Resolve.MAX), 3).sentence
-    assert "buries the others" in buried
+    assert "overwrites the others" in buried
     assert "may return an older, greater value" in buried
     latest = backend.promises(replace(default, resolve=Resolve.LWW), 3).sentence
-    assert "or one that wins over it" in latest
+    assert "or one that overrides it" in latest

@@ -42,7 +42,7 @@ def test_defaults_fit_every_cluster_from_three_nodes() -> None:
         (DEFAULT, 2, "n is 3, expected 1 to 2, the number of members"),
         (replace(DEFAULT, r=4), 5, "r is 4, expected 1 to n = 3"),
         (replace(DEFAULT, w=0), 5, "w is 0, expected 1 to n = 3"),
-        (replace(DEFAULT, partitions=4), 5, "partitions is 4, expected 5, the number of members,"),
+        (replace(DEFAULT, partitions=4), 5, "partitions is 4, expected 5 (the number of members)"),
         (unchecked(versions="vv"), 5, "versions is 'vv', expected one of dvv, version_vector, lww"),
         (unchecked(read_repair="on"), 5, "read_repair is 'on', expected one of off, async"),
         (replace(DEFAULT, read_timeout_ns=0), 5, "read_timeout is 0 ns, expected at least 1 ms"),
@@ -54,7 +54,7 @@ def test_defaults_fit_every_cluster_from_three_nodes() -> None:
         (
             replace(DEFAULT, hedge_after_ns=MS),
             5,
-            "hedge_after is set, expected read_fanout = digest",
+            "hedge_after is set, but hedged reads need read_fanout = digest",
         ),
         (replace(DIGEST, hedge_after_ns=1), 5, "hedge_after is 1 ns, expected at least 1 ms"),
         (replace(DIGEST, hedge_percentile=100.0), 5, "hedge_percentile is 100.0, expected 50"),
@@ -92,21 +92,23 @@ def test_scenario_files_spell_durations_without_the_suffix() -> None:
 def test_promise_says_what_the_numbers_give() -> None:
     strict = backend.promises(DEFAULT, 3).sentence
     assert "R=2 + W=2 > N=3" in strict
-    assert "may be seen and then unseen" in strict
+    assert "may appear and then disappear" in strict
     assert "siblings" in strict
     weak = backend.promises(replace(DEFAULT, r=1, w=1), 3).sentence
     assert "may return stale values (R=1 + W=1 <= N=3)" in weak
     blocking = backend.promises(replace(DEFAULT, read_repair=ReadRepair.BLOCKING), 3).sentence
-    assert "no later one unsees" in blocking
+    assert "reads at the default level are monotonic" in blocking
     sloppy = backend.promises(replace(DEFAULT, quorum=Quorum.SLOPPY), 3).sentence
     assert "may return stale values" in sloppy
-    assert "stand in" in sloppy
+    assert "may include fallback nodes" in sloppy
     primaries = backend.promises(replace(DEFAULT, quorum=Quorum.SLOPPY, pr=2, pw=2), 3).sentence
     assert "(PR=2 + PW=2 > N=3)" in primaries
     eager = backend.promises(replace(DEFAULT, ring_changes=RingChanges.EAGER), 3).sentence
-    assert "while nodes come and go it may ask new ones that have fetched nothing yet" in eager
-    assert "come and go" not in strict
-    assert "others vanish" in backend.promises(replace(DEFAULT, versions=Versions.LWW), 3).sentence
+    assert "during a membership change a read may ask new owners that have no data yet" in eager
+    assert "membership change" not in strict
+    assert (
+        "others are lost" in backend.promises(replace(DEFAULT, versions=Versions.LWW), 3).sentence
+    )
 
 
 @pytest.mark.parametrize(

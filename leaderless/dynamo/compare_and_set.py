@@ -419,6 +419,6 @@ def _last_of(applied: Iterable[storage_pb2.WriteId], client_id: str) -> int:
 def _with_applied(
     applied: Iterable[storage_pb2.WriteId], write_id: storage_pb2.WriteId
 ) -> list[storage_pb2.WriteId]:
-    """Return the clients' last writes updated with ``write_id``, at most ``APPLIED_MAX``."""
+    """Return the bounded list of each client's last write, updated with ``write_id``."""
     others = [entry for entry in applied if entry.client_id != write_id.client_id]
     return [*others[-(APPLIED_MAX - 1) :], write_id]

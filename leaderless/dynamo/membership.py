@@ -40,7 +40,7 @@ class Transfers:
     Writes acknowledged under the previous ring are on W of its N owners. So a new owner merges the
     data of N-W+1 of them, or of as many as intersect every other quorum. Then it has every such
     write, and that many old owners have adopted the new ring and refuse requests from the old
-    epoch. Meanwhile new writes go to both old and new owners (``Need.met``).
+    epoch. Meanwhile new writes go to both old and new owners (``QuorumRequirement``).
 
     Requests and merges are idempotent, so an interrupted transfer resumes where it stopped. Each
     old owner is asked separately: a dead one does not delay the others.

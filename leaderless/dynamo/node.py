@@ -226,8 +226,8 @@ class Node:
     is_member: bool = True
     served_by: dict[tuple[NodeId, ...], storage_pb2.Served] = field(default_factory=dict)
     forgotten: dict[str, int] = field(default_factory=dict)  # by key: see ``next_dot``
-    deleted: dict[str, None] = field(default_factory=dict)  # keys that ``Tombstones`` has to check
-    released: dict[str, None] = field(default_factory=dict)  # keys that ``Leftovers`` has to check
+    deleted: dict[str, None] = field(default_factory=dict)  # for ``TombstoneCollector``
+    released: dict[str, None] = field(default_factory=dict)  # for ``LeftoverCleanup``
     purged: dict[str, VersionVector] = field(default_factory=dict)  # to detect resurrected keys
     late_ns: int = 0  # how late the last timer fired
     replica_times: ResponseTimes = field(default_factory=ResponseTimes)  # of stores and loads

@@ -150,7 +150,7 @@ class AcceptedWrite:
 
     key: str
     dot: Dot
-    siblings: Siblings  # merged and sent like this, see ``Versioning.accept``
+    siblings: Siblings  # merged and sent like this, see ``Versioning.accept_write``
     seen: VersionVector  # by its writer, including this write
     is_delete: bool
 

@@ -42,7 +42,7 @@ WriteName = tuple[str, int]  # client and sequence
 
 
 def amount_of(value: bytes) -> int:
-    """Return the amount of an increment. Raises InvalidRequest for anything but a decimal integer."""
+    """Parse the amount of an increment. Raises InvalidRequest unless it is a decimal integer."""
     digits = value.removeprefix(b"-")
     if not digits.isdigit() or len(digits) > _DIGITS_MAX or int(digits) > AMOUNT_MAX:
         raise InvalidRequest(

@@ -1,11 +1,11 @@
-"""What Merkle trees cost: a write, in CPU time of three cores together, and a start.
+"""Benchmark of the CPU cost of Merkle trees, per write and at startup.
 
     uv run python -m tests.benchmarks.merkle_upkeep
 
-The same puts (N=3, W=2, 100-byte values, 64 to a round) through three cores without host, network
-or disk, with trees and without, in turn; the table shows the medians of nine rounds each, and the
-ratio. What a host adds to an operation makes the share smaller. At a start the trees are built from
-what the store holds; beside it what the store takes to read that from the disk's log.
+Runs the same puts (N=3, W=2, 100-byte values, batches of 64) through three cores without host,
+network or disk, alternately with and without trees. It prints the medians of nine rounds and their
+ratio; on a real host the relative overhead is smaller. It also compares the time to build the trees
+at startup with the time to read the store's log.
 """
 
 import statistics
@@ -29,7 +29,7 @@ STORED, VALUE = 100_000, b"x" * 180
 
 
 class Cores:
-    """Three cores whose messages arrive at once."""
+    """Three cores whose messages are delivered without delay."""
 
     def __init__(self, settings: DynamoSettings) -> None:
         self.now = Instant(0, WALL_NS)
@@ -43,22 +43,22 @@ class Cores:
         self.sequence = 0
 
     def carry(self, node: str, effects: list[Effect]) -> None:
-        """Deliver in rounds until nothing is under way."""
-        under_way = [(node, each) for each in effects if isinstance(each, Send)]
-        while under_way:
-            for sender, send in under_way:
+        """Deliver messages in rounds until none are in flight."""
+        in_flight = [(node, effect) for effect in effects if isinstance(effect, Send)]
+        while in_flight:
+            for sender, send in in_flight:
                 self.cores[send.to].receive(self.now, sender, send.message)
-            under_way = [
-                (name, each)
+            in_flight = [
+                (name, effect)
                 for name, core in self.cores.items()
-                for each in core.flush(self.now)
-                if isinstance(each, Send)
+                for effect in core.flush(self.now)
+                if isinstance(effect, Send)
             ]
 
     def puts(self) -> float:
-        """Return the microseconds of CPU that a put takes."""
+        """Return the CPU time per put in microseconds."""
         core = self.cores["n1"]
-        begun = time.process_time()
+        started = time.process_time()
         for _ in range(PUTS // BATCH):
             for _ in range(BATCH):
                 self.sequence += 1
@@ -70,25 +70,25 @@ class Cores:
                 )
                 core.submit(self.now, self.sequence, Request(body, 10**12))
             self.carry("n1", core.flush(self.now))
-        return (time.process_time() - begun) * 1e6 / PUTS
+        return (time.process_time() - started) * 1e6 / PUTS
 
 
 def start_us(folder: Path) -> tuple[float, float]:
-    """Return the microseconds a key that the store and the trees take at a start."""
+    """Return the microseconds per key to load the store, and to build the trees."""
     store = Store(folder / "store.log", SYNC_OFF)
     if not store.get(SPACE, b"user-0"):
         store.append([Put(SPACE, b"user-%d" % number, VALUE) for number in range(STORED)])
         store.sync()
     store.close()
-    begun = time.process_time()
+    started = time.process_time()
     store = Store(folder / "store.log", SYNC_OFF)
     read = time.process_time()
-    held = {key.decode(): value for key, value in store.scan(SPACE)}
+    stored = {key.decode(): value for key, value in store.scan(SPACE)}
     listed = time.process_time()
-    MerkleForest(DynamoSettings().partitions).load(held)
+    MerkleForest(DynamoSettings().partitions).load(stored)
     built = time.process_time()
     store.close()
-    return (read - begun) * 1e6 / STORED, (built - listed) * 1e6 / STORED
+    return (read - started) * 1e6 / STORED, (built - listed) * 1e6 / STORED
 
 
 def main() -> None:
@@ -98,15 +98,15 @@ def main() -> None:
     for _ in range(ROUNDS):
         for kind, settings in kinds.items():
             samples[kind].append(Cores(settings).puts())
-    medians = {kind: statistics.median(each) for kind, each in samples.items()}
+    medians = {kind: statistics.median(values) for kind, values in samples.items()}
     for kind, median in medians.items():
         print(f"{kind:12} {median:6.1f} us of CPU per put, three replicas together")
     extra = medians["with trees"] - medians["without"]
-    print(f"upkeep       {extra:6.1f} us, {extra / medians['without']:.0%}")
+    print(f"overhead     {extra:6.1f} us, {extra / medians['without']:.0%}")
     with TemporaryDirectory(prefix="merkle-") as folder:
         starts = [start_us(Path(folder)) for _ in range(ROUNDS)]
-    store_us, trees_us = (statistics.median(each) for each in zip(*starts, strict=True))
-    print(f"a start with {STORED:,} keys: {store_us:.1f} us a key to read, {trees_us:.1f} to build")
+    store_us, trees_us = (statistics.median(values) for values in zip(*starts, strict=True))
+    print(f"startup, {STORED:,} keys: {store_us:.1f} us per key to read, {trees_us:.1f} to build")
 
 
 if __name__ == "__main__":

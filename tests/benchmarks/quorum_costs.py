@@ -1,13 +1,12 @@
-"""What the settings of a leaderless cluster cost: quorums, a replica down, Merkle trees.
+"""Benchmark of leaderless settings: quorum sizes, a replica down, and Merkle trees.
 
     uv run python tests/benchmarks/quorum_costs.py                 # about 12 minutes
     uv run python tests/benchmarks/quorum_costs.py --rounds 1 --seconds 0.5
 
 Three nodes, N=3, one client process, 100-byte values, every acknowledged write synced, all on this
-machine; 1, 16 and 64 calls in flight, spread over the nodes that serve. Every round measures every
-row once, in turn, so that a noisy minute hits all of them; the table shows medians. Ratios are
-taken within a round: to the bare gRPC echo (``echo.py``), to Raft, and to the row that differs in
-one thing only.
+machine; 1, 16 and 64 calls in flight, spread over the serving nodes. Each round measures every row
+once, so that noise affects all rows alike; the table shows medians. Ratios are computed within a
+round: to a bare gRPC echo (``echo.py``), to Raft, and to the row that differs in one setting.
 """
 
 import argparse
@@ -42,7 +41,7 @@ class Setup:
 
     name: str
     settings: RaftSettings | DynamoSettings
-    down: bool = False  # one of three replicas is killed before
+    down: bool = False  # one of three replicas is killed first
 
 
 SETUPS = (
@@ -59,7 +58,7 @@ Row = tuple[str, str, int]  # setup, "put" or "get", in flight
 
 @contextlib.asynccontextmanager
 async def cluster(setup: Setup, folder: Path) -> AsyncIterator[Target]:
-    """The cluster of ``setup``; the target is its leader, or whoever serves when nobody leads."""
+    """Start a cluster; yield its leader as the target, or all serving nodes if it has none."""
     raft = isinstance(setup.settings, RaftSettings)
     family = Family.LEADER if raft else Family.LEADERLESS
     name, path = ("raft", "leader.raft") if raft else ("dynamo", "leaderless.dynamo")
@@ -75,11 +74,11 @@ async def cluster(setup: Setup, folder: Path) -> AsyncIterator[Target]:
 
 
 async def measure(target: Target, seconds: float, results: dict[Row, list[Sample]]) -> None:
-    """Fill in all rows of one target for one round; a get finds what the puts have written."""
-    for what in ("put", "get"):
+    """Measure all rows of one target for one round; the gets read the keys of the puts."""
+    for operation in ("put", "get"):
         for in_flight in UNARY_IN_FLIGHT:
-            taken = await unary(target, what, in_flight, seconds)
-            results[target.name, what, in_flight].append(taken)
+            sample = await unary(target, operation, in_flight, seconds)
+            results[target.name, operation, in_flight].append(sample)
 
 
 async def run(rounds: int, seconds: float) -> dict[Row, list[Sample]]:
@@ -89,7 +88,7 @@ async def run(rounds: int, seconds: float) -> dict[Row, list[Sample]]:
         with tempfile.TemporaryDirectory(prefix="leaderless-") as folder:
             async with echo() as target:
                 await measure(target, seconds, results)
-            # Another first one in each round: none has the disk always at its fullest.
+            # Rotate the order, so that no setup always runs on the fullest disk.
             turn = number % len(SETUPS)
             for place, setup in enumerate(SETUPS[turn:] + SETUPS[:turn]):
                 async with cluster(setup, Path(folder) / str(place)) as target:
@@ -99,7 +98,7 @@ async def run(rounds: int, seconds: float) -> dict[Row, list[Sample]]:
 
 
 def ratio(results: dict[Row, list[Sample]], row: Row, base: str) -> str:
-    """Return the median over the rounds of a row's rate over that of ``base``."""
+    """Return the median ratio of a row's throughput to that of ``base``."""
     if row[0] in (base, ECHO):
         return "-"
     pairs = zip(results[row], results[base, row[1], row[2]], strict=True)
@@ -113,14 +112,14 @@ def print_table(results: dict[Row, list[Sample]]) -> None:
         f"{'/ echo':>9}{'/ raft':>9}{'/ W=2 R=2':>11}"
     )
     for name in (ECHO, *(setup.name for setup in SETUPS)):
-        for what in ("put", "get"):
+        for operation in ("put", "get"):
             for in_flight in UNARY_IN_FLIGHT:
-                row = (name, what, in_flight)
+                row = (name, operation, in_flight)
                 rate, p50, p99 = (
-                    statistics.median(getattr(each, field) for each in results[row])
+                    statistics.median(getattr(sample, field) for sample in results[row])
                     for field in ("rate", "p50_ms", "p99_ms")
                 )
-                line = f"{name:26}{what:5}{in_flight:10}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
+                line = f"{name:26}{operation:5}{in_flight:10}{rate:9.0f}{p50:9.2f}{p99:9.2f}"
                 line += f"{ratio(results, row, ECHO):>9}{ratio(results, row, RAFT):>9}"
                 print(f"{line}{ratio(results, row, QUORUMS):>11}")
     print("\nRatios of rates in the same round, median of the rounds. The cost of trees is")
@@ -130,7 +129,7 @@ def print_table(results: dict[Row, list[Sample]]) -> None:
 def main() -> None:
     parser = argparse.ArgumentParser(description=__doc__.splitlines()[0] if __doc__ else None)
     parser.add_argument("--rounds", type=int, default=5)
-    parser.add_argument("--seconds", type=float, default=1.5, help="of each row in each round")
+    parser.add_argument("--seconds", type=float, default=1.5, help="duration of one measurement")
     options = parser.parse_args()
     print_table(uvloop.run(run(options.rounds, options.seconds)))
 

@@ -1,4 +1,4 @@
-"""Version vectors with holes are sets of dots: each operation is compared with sets."""
+"""Version vectors with holes are sets of dots: each operation is checked against Python sets."""
 
 from hypothesis import given
 from hypothesis import strategies as st
@@ -12,7 +12,7 @@ DOTS = st.frozensets(st.tuples(st.sampled_from("abc"), st.integers(1, 12)), max_
 
 
 def is_canonical(vector: VersionVector) -> bool:
-    """A set has one representation only: equality of vectors is equality of sets."""
+    """Return whether the vector is in canonical form, so that equal sets compare equal."""
     for actor, bounds in vector.holes.items():
         ascending = list(bounds) == sorted(set(bounds))
         if not bounds or len(bounds) % 2 or not ascending or bounds[-1] > vector.tops[actor]:
@@ -42,7 +42,7 @@ def test_join_is_the_union(one: Dots, two: Dots) -> None:
 
 
 @given(DOTS, DOTS)
-def test_join_returns_the_side_that_has_all(one: Dots, two: Dots) -> None:
+def test_join_returns_the_operand_that_includes_the_other(one: Dots, two: Dots) -> None:
     first, second = vector_of_dots(one), vector_of_dots(two)
     joined = first.join(second)
     assert (joined is first) == (one >= two)
@@ -51,7 +51,7 @@ def test_join_returns_the_side_that_has_all(one: Dots, two: Dots) -> None:
 
 
 @given(DOTS, st.integers(1, 3))
-def test_forgetting_drops_the_oldest_dots_and_claims_no_new_one(dots: Dots, holes_max: int) -> None:
+def test_limiting_holes_drops_the_oldest_dots_and_adds_none(dots: Dots, holes_max: int) -> None:
     vector = vector_of_dots(dots)
     kept = vector.forgetting(holes_max)
     assert set(dots_of(kept)) <= dots
@@ -64,7 +64,7 @@ def test_forgetting_drops_the_oldest_dots_and_claims_no_new_one(dots: Dots, hole
 
 
 @given(DOTS)
-def test_vector_survives_the_wire(dots: Dots) -> None:
+def test_vector_round_trips_through_protobuf(dots: Dots) -> None:
     vector = vector_of_dots(dots)
     message = versions_pb2.VersionVector()
     fill_vector(message, vector)
@@ -72,7 +72,7 @@ def test_vector_survives_the_wire(dots: Dots) -> None:
     assert vector_of(parsed) == vector
 
 
-def test_holes_that_are_none_are_refused() -> None:
+def test_malformed_holes_are_refused() -> None:
     for top, holes in ((5, [2]), (5, [3, 3]), (5, [4, 2]), (5, [0, 2]), (5, [4, 6])):
         message = versions_pb2.VersionVector()
         message.entries.add(actor="a", top=top, holes=holes)
@@ -83,7 +83,7 @@ def test_holes_that_are_none_are_refused() -> None:
         raise AssertionError(f"holes {holes} below {top} were accepted")
 
 
-def test_vector_without_dots_has_seen_nothing() -> None:
+def test_empty_vector_covers_nothing() -> None:
     assert not NOTHING.covers("a", 1)
     assert NOTHING.top("a") == 0
     assert NOTHING.join(NOTHING) is NOTHING

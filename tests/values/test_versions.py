@@ -1,4 +1,4 @@
-"""Merging versions: the laws, and causal histories as the oracle."""
+"""Merging versions: algebraic laws, with causal histories as the oracle."""
 
 from random import Random
 
@@ -30,47 +30,47 @@ from tests.support.harness.dynamo_cluster import name_of
 REPLICAS = ("p", "q", "r")
 
 
-class Key:
-    """One key on three replicas, and what three clients have read of it: by sets and by vectors."""
+class KeyModel:
+    """One key with three replicas and three clients, tracked both by vectors and by plain sets."""
 
     def __init__(self, kind: Versions) -> None:
         self.rules = versioning(kind)
-        self.held = dict.fromkeys(REPLICAS, EMPTY)
+        self.states = dict.fromkeys(REPLICAS, EMPTY)
         self.known: dict[str, frozenset[str]] = dict.fromkeys(REPLICAS, frozenset())
         self.context = dict.fromkeys("abc", NOTHING)
         self.read: dict[str, frozenset[str]] = dict.fromkeys("abc", frozenset())
         self.history: dict[str, frozenset[str]] = {}
 
     def write(self, client: str, replica: str, timestamp_ns: int = 0) -> None:
-        """The client writes through ``replica`` with what it has read; only that replica knows."""
-        held = self.held[replica]
+        """Write through ``replica`` with the client's context, without replicating."""
+        stored = self.states[replica]
         name = f"{client}{len(self.history) + 1}"
         version = Version(
             write_id=storage_pb2.WriteId(client_id=client, sequence=len(self.history) + 1),
-            dot=storage_pb2.Dot(actor=replica, counter=held.vector.top(replica) + 1),
+            dot=storage_pb2.Dot(actor=replica, counter=stored.vector.top(replica) + 1),
             timestamp_ns=timestamp_ns,
         )
-        write, seen = self.rules.accept(held, version, self.context[client])
+        write, seen = self.rules.accept(stored, version, self.context[client])
         self.history[name] = self.read[client] | {name}
-        self.held[replica] = self.rules.merge(held, write)
+        self.states[replica] = self.rules.merge(stored, write)
         self.known[replica] |= self.history[name]
         self.context[client] = seen
         if seen.covers(version.dot.actor, version.dot.counter):
             self.read[client] = self.history[name]
 
     def get(self, client: str, replica: str) -> None:
-        self.context[client] = self.held[replica].seen
+        self.context[client] = self.states[replica].seen
         self.read[client] = self.known[replica]
 
     def sync(self, source: str, target: str) -> None:
-        self.held[target] = self.rules.merge(self.held[target], self.held[source])
+        self.states[target] = self.rules.merge(self.states[target], self.states[source])
         self.known[target] |= self.known[source]
 
     def siblings(self, replica: str) -> set[str]:
-        return {name_of(version) for version in self.held[replica].versions.values()}
+        return {name_of(version) for version in self.states[replica].versions.values()}
 
     def concurrent(self, replica: str) -> set[str]:
-        """Return the writes the replica knows of that no other of them has read: by sets alone."""
+        """Return the replica's known writes that no other one supersedes, using only sets."""
         known = self.known[replica]
         return {
             write
@@ -91,8 +91,8 @@ ACTIONS = st.lists(
 )
 
 
-def play(actions: list[tuple[str, str, str, str, int]], kind: Versions) -> Key:
-    key = Key(kind)
+def apply_actions(actions: list[tuple[str, str, str, str, int]], kind: Versions) -> KeyModel:
+    key = KeyModel(kind)
     for action, client, replica, other, timestamp_ns in actions:
         if action == "write":
             key.write(client, replica, timestamp_ns)
@@ -108,7 +108,7 @@ def play(actions: list[tuple[str, str, str, str, int]], kind: Versions) -> Key:
 def test_siblings_are_exactly_the_concurrent_writes(
     actions: list[tuple[str, str, str, str, int]],
 ) -> None:
-    key = play(actions, Versions.DVV)
+    key = apply_actions(actions, Versions.DVV)
     for replica in REPLICAS:
         assert key.siblings(replica) == key.concurrent(replica)
 
@@ -117,18 +117,18 @@ def test_siblings_are_exactly_the_concurrent_writes(
 def test_plain_version_vectors_keep_the_concurrent_writes_and_more(
     actions: list[tuple[str, str, str, str, int]],
 ) -> None:
-    key = play(actions, Versions.VERSION_VECTOR)
+    key = apply_actions(actions, Versions.VERSION_VECTOR)
     for replica in REPLICAS:
         assert key.siblings(replica) >= key.concurrent(replica)
-        assert not key.held[replica].vector.holes
+        assert not key.states[replica].vector.holes
 
 
 @pytest.mark.parametrize(
     ("kind", "most"), [(Versions.VERSION_VECTOR, 100), (Versions.DVV, 2), (Versions.LWW, 1)]
 )
-def test_two_writers_who_take_turns(kind: Versions, most: int) -> None:
-    """Each with the context of its own last reply: plain server vectors explode."""
-    key = Key(kind)
+def test_sibling_count_of_two_alternating_writers(kind: Versions, most: int) -> None:
+    """Each writes with the context of its last reply: plain version vectors explode."""
+    key = KeyModel(kind)
     counts = []
     for turn in range(100):
         key.write("ab"[turn % 2], "p", timestamp_ns=turn + 1)
@@ -136,15 +136,15 @@ def test_two_writers_who_take_turns(kind: Versions, most: int) -> None:
     assert max(counts) == most
 
 
-def test_plain_version_vectors_are_cured_by_reading_before_writing() -> None:
-    key = Key(Versions.VERSION_VECTOR)
+def test_reading_before_writing_avoids_siblings_with_plain_version_vectors() -> None:
+    key = KeyModel(Versions.VERSION_VECTOR)
     for turn in range(100):
         key.get("ab"[turn % 2], "p")
         key.write("ab"[turn % 2], "p")
         assert len(key.siblings("p")) == 1
 
 
-def test_a_hybrid_clock_is_never_behind_what_it_has_met() -> None:
+def test_hybrid_clock_is_never_behind_a_timestamp_it_has_seen() -> None:
     rules = versioning(Versions.HLC)
     version = Version(dot=storage_pb2.Dot(actor="q", counter=1), timestamp_ns=500)
     rules.merge(EMPTY, single_write(version, NOTHING))
@@ -153,7 +153,7 @@ def test_a_hybrid_clock_is_never_behind_what_it_has_met() -> None:
     assert rules.timestamp_ns(5_000, 0) == 5_000
 
 
-# Plain version vectors are not associative: what one vector covers they cannot take apart again.
+# Plain version vectors are not associative: a merged vector cannot be split again.
 ASSOCIATIVE = [kind for kind in Versions if kind is not Versions.VERSION_VECTOR]
 
 
@@ -161,9 +161,9 @@ ASSOCIATIVE = [kind for kind in Versions if kind is not Versions.VERSION_VECTOR]
 def test_merge_is_commutative_associative_and_idempotent(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
 ) -> None:
-    key = play(actions, kind)
+    key = apply_actions(actions, kind)
     merge = key.rules.merge
-    p, q, r = (key.held[replica] for replica in REPLICAS)
+    p, q, r = (key.states[replica] for replica in REPLICAS)
     assert merge(p, q).same(merge(q, p))
     assert merge(merge(p, q), r).same(merge(p, merge(q, r)))
     assert merge(p, p) is p
@@ -173,31 +173,31 @@ def test_merge_is_commutative_associative_and_idempotent(
 
 
 @given(ACTIONS, st.sampled_from(Versions))
-def test_replicas_agree_once_each_has_heard_all(
+def test_replicas_converge_after_a_full_exchange(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
 ) -> None:
-    key = play(actions, kind)
+    key = apply_actions(actions, kind)
     for source, target in (("p", "q"), ("q", "r"), ("r", "p"), ("r", "q")):
         key.sync(source, target)
-    assert len({encode(key.held[replica]) for replica in REPLICAS}) == 1
+    assert len({encode(key.states[replica]) for replica in REPLICAS}) == 1
 
 
 @given(ACTIONS, st.sampled_from(Versions))
-def test_siblings_survive_the_disk(
+def test_siblings_round_trip_through_encoding(
     actions: list[tuple[str, str, str, str, int]], kind: Versions
 ) -> None:
-    for held in play(actions, kind).held.values():
-        assert decode(encode(held)).same(held)
+    for stored in apply_actions(actions, kind).states.values():
+        assert decode(encode(stored)).same(stored)
 
 
 @given(ACTIONS, st.sampled_from("abc"), st.sampled_from(REPLICAS))
 def test_write_drops_exactly_what_its_context_covers(
     actions: list[tuple[str, str, str, str, int]], client: str, replica: str
 ) -> None:
-    key = play(actions, Versions.DVV)
-    before, context = key.held[replica].versions, key.context[client]
+    key = apply_actions(actions, Versions.DVV)
+    before, context = key.states[replica].versions, key.context[client]
     key.write(client, replica)
-    after = key.held[replica].versions
+    after = key.states[replica].versions
     assert {dot for dot in before if dot not in after} == {
         dot for dot in before if context.covers(*dot)
     }
@@ -206,27 +206,27 @@ def test_write_drops_exactly_what_its_context_covers(
 def test_two_interleaving_clients_never_make_more_than_two_siblings() -> None:
     """Each writes with the context of its own last write, and never reads (Almeida et al., §1).
 
-    Plain vectors by server make a sibling of every write here.
+    With plain version vectors, every write here becomes a sibling.
     """
-    key = Key(Versions.DVV)
+    key = KeyModel(Versions.DVV)
     for number in range(100):
         key.write("ab"[number % 2], "p")
-        assert len(key.held["p"].versions) <= 2
+        assert len(key.states["p"].versions) <= 2
     assert key.siblings("p") == {"a99", "b100"}
 
 
-def test_blind_writes_all_stay() -> None:
-    key = Key(Versions.DVV)
+def test_blind_writes_all_become_siblings() -> None:
+    key = KeyModel(Versions.DVV)
     for _ in range(10):
         key.context["a"] = NOTHING
         key.read["a"] = frozenset()
         key.write("a", "p")
-    assert len(key.held["p"].versions) == 10
+    assert len(key.states["p"].versions) == 10
 
 
-def test_greater_timestamp_wins_whatever_was_read() -> None:
-    """A slow clock loses its update although it had read what it replaces."""
-    key = Key(Versions.LWW)
+def test_greater_timestamp_wins_regardless_of_causality() -> None:
+    """A write with a slow clock loses even to a version that its client had read."""
+    key = KeyModel(Versions.LWW)
     key.write("a", "p", timestamp_ns=500)
     key.sync("p", "q")
     key.get("b", "q")
@@ -235,8 +235,8 @@ def test_greater_timestamp_wins_whatever_was_read() -> None:
     assert key.siblings("p") == key.siblings("q") == {"a1"}
 
 
-def test_equal_timestamps_are_decided_alike_everywhere() -> None:
-    key = Key(Versions.LWW)
+def test_timestamp_ties_are_broken_identically_on_all_replicas() -> None:
+    key = KeyModel(Versions.LWW)
     key.write("a", "p", timestamp_ns=7)
     key.write("b", "q", timestamp_ns=7)
     key.sync("p", "q")
@@ -244,15 +244,15 @@ def test_equal_timestamps_are_decided_alike_everywhere() -> None:
     assert key.siblings("p") == key.siblings("q") == {"b2"}
 
 
-def test_dropped_version_is_told_only_if_the_winner_had_not_seen_it() -> None:
-    key = Key(Versions.LWW)
+def test_dropped_version_is_reported_only_if_the_winner_had_not_seen_it() -> None:
+    key = KeyModel(Versions.LWW)
     key.write("a", "p", timestamp_ns=1)
-    first = key.held["p"]
+    first = key.states["p"]
     key.write("a", "p", timestamp_ns=2)  # has read its own write
-    assert list(change_events("k", first, key.held["p"])) == []
-    second = key.held["p"]
+    assert list(change_events("k", first, key.states["p"])) == []
+    second = key.states["p"]
     key.write("b", "p", timestamp_ns=3)  # has read nothing
-    (event,) = change_events("k", second, key.held["p"])
+    (event,) = change_events("k", second, key.states["p"])
     assert name_of(event.version_dropped.dropped) == "a2"
     assert name_of(event.version_dropped.winner) == "b3"
 
@@ -264,13 +264,13 @@ def test_timestamps_of_a_node_grow_while_its_clock_steps_back() -> None:
 
 def test_dots_of_last_write_wins_are_never_reused() -> None:
     """The loser's dot is gone from the versions, not from the vector."""
-    key = Key(Versions.LWW)
+    key = KeyModel(Versions.LWW)
     key.write("a", "p", timestamp_ns=1)
     key.write("b", "q", timestamp_ns=9)
     key.sync("q", "p")
     assert key.siblings("p") == {"b2"}
     key.write("c", "p", timestamp_ns=10)
-    assert list(key.held["p"].versions) == [("p", 2)]
+    assert list(key.states["p"].versions) == [("p", 2)]
 
 
 def test_write_with_two_dots_is_shown_once() -> None:
@@ -291,7 +291,7 @@ def test_context_of_another_key_is_refused() -> None:
         decode_context("plum", context)
 
 
-def test_made_up_contexts_are_refused() -> None:
+def test_malformed_contexts_are_refused() -> None:
     rng = Random(1)
     refused = 0
     for _ in range(200):
@@ -305,7 +305,7 @@ def test_made_up_contexts_are_refused() -> None:
         decode_context("kiwi", encode_context("kiwi", VersionVector({"p": COUNTER_MAX + 1})))
 
 
-def test_context_of_a_writer_who_never_reads_stays_small() -> None:
+def test_context_of_a_client_that_never_reads_stays_small() -> None:
     vector = VersionVector({})
     for counter in range(1, 4000, 2):
         vector = vector.with_dot("p", counter)

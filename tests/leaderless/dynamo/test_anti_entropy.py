@@ -1,4 +1,4 @@
-"""Replicas become equal by comparing their trees alone: read repair is off in every test here."""
+"""Anti-entropy alone makes replicas converge: read repair is off in every test here."""
 
 from dataclasses import replace
 from random import Random
@@ -29,24 +29,26 @@ SETTINGS = DynamoSettings(
 # The tree.
 
 
-def test_tree_kept_up_is_the_tree_built_anew() -> None:
+def test_incrementally_updated_tree_equals_a_rebuilt_tree() -> None:
     rng = Random(5)
-    kept, held = MerkleForest(4), {}
+    incremental, stored = MerkleForest(4), {}
     for _ in range(3000):
         key = f"k{rng.randrange(400)}"
-        held[key] = rng.randbytes(rng.choice((0, 8)))
-        kept.update(key, held[key])
+        stored[key] = rng.randbytes(rng.choice((0, 8)))
+        incremental.update(key, stored[key])
     built = MerkleForest(4)
-    built.load({key: encoded for key, encoded in held.items() if encoded})
+    built.load({key: encoded for key, encoded in stored.items() if encoded})
     for partition in range(4):
-        one, two = kept.tree(partition), built.tree(partition)
+        one, two = incremental.tree(partition), built.tree(partition)
         assert one.root == two.root != 0
         for node in range(FIRST_LEAF):
             assert one.digests_below(node) == two.digests_below(node)
         assert [one.keys_of(leaf) for leaf in range(FIRST_LEAF, NODES)] == [
             two.keys_of(leaf) for leaf in range(FIRST_LEAF, NODES)
         ]
-    assert sum(len(kept.tree(each)) for each in range(4)) == sum(map(bool, held.values()))
+    assert sum(len(incremental.tree(partition)) for partition in range(4)) == sum(
+        map(bool, stored.values())
+    )
 
 
 def test_descent_ends_at_exactly_the_leaves_that_differ() -> None:
@@ -67,10 +69,10 @@ def test_descent_ends_at_exactly_the_leaves_that_differ() -> None:
     assert found == changed
 
 
-# How much it moves.
+# Bytes transferred.
 
 
-def loaded(keys: int, stale: int) -> Cluster:
+def preloaded_cluster(keys: int, stale: int) -> Cluster:
     """Return two replicas of ``keys`` keys, the second of which lacks ``stale`` new versions."""
     settings = DynamoSettings(
         n=2, r=1, w=1, read_repair=ReadRepair.OFF, anti_entropy_bytes_per_s=100_000_000
@@ -84,24 +86,24 @@ def loaded(keys: int, stale: int) -> Cluster:
     after = encode(single_write(new, VersionVector({"n1#1": 1})))
     for node in ("n1", "n2"):
         cluster.stop(node)
-        held = cluster.disks[node].spaces.setdefault("kv", {})
+        stored = cluster.disks[node].spaces.setdefault("kv", {})
         for number in range(keys):
             fresh = node == "n1" and number < stale
-            held[b"user-%06d" % number] = after if fresh else before
+            stored[b"user-%06d" % number] = after if fresh else before
     cluster.start("n1")
     cluster.start("n2")
     return cluster
 
 
-def total(cluster: Cluster, name: str) -> int:
+def counter_total(cluster: Cluster, name: str) -> int:
     return sum(cluster.counters(node)[name] for node in cluster.members)
 
 
 @pytest.mark.parametrize("stale", [1, 1000])
-def test_exchange_moves_little_more_than_what_differs(stale: int) -> None:
-    cluster = loaded(100_000, stale)
+def test_exchange_sends_little_more_than_the_differing_data(stale: int) -> None:
+    cluster = preloaded_cluster(100_000, stale)
     cluster.run(4 * SECOND)
-    sent = total(cluster, "merkle_bytes_sent")
+    sent = counter_total(cluster, "merkle_bytes_sent")
     on_the_wire = sum(
         effect.message.anti_entropy.ByteSize()  # type: ignore[attr-defined]
         for effects in cluster.effects.values()
@@ -109,8 +111,8 @@ def test_exchange_moves_little_more_than_what_differs(stale: int) -> None:
         if isinstance(effect, Send)
     )
     assert sent == on_the_wire
-    assert total(cluster, "merkle_keys_synced") == stale
-    differing = total(cluster, "merkle_bytes_differing")
+    assert counter_total(cluster, "merkle_keys_synced") == stale
+    differing = counter_total(cluster, "merkle_bytes_differing")
     assert differing > stale * 100
     assert sent < (32 * 1024 if stale == 1 else 3 * differing)
 
@@ -126,11 +128,11 @@ def test_throttle_spreads_the_bytes_over_time() -> None:
         assert 0 < cluster.counters(node)["merkle_bytes_sent"] < 10 * 4000 + 4000
 
 
-# What it repairs.
+# Repair.
 
 
-def stale_third(cluster: Cluster, writes: int = 20) -> None:
-    """Write while n3 is cut off, then heal."""
+def write_while_n3_is_isolated(cluster: Cluster, writes: int = 20) -> None:
+    """Write while n3 is isolated, then heal the partition."""
     cluster.isolate("n3")
     for number in range(1, writes + 1):
         cluster.write("n1", put(f"{KEY}", f"a{number}", w=1))
@@ -139,12 +141,12 @@ def stale_third(cluster: Cluster, writes: int = 20) -> None:
 
 def test_replica_that_missed_writes_gets_them() -> None:
     cluster = Cluster(SETTINGS)
-    stale_third(cluster, 3)
+    write_while_n3_is_isolated(cluster, 3)
     assert cluster.held("n3", KEY) == []
     cluster.run(2 * SECOND)
     assert cluster.held("n3", KEY) == ["a1", "a2", "a3"]
     (synced,) = cluster.told("replica_synced", "n3")
-    assert [each.sequence for each in synced.replica_synced.write_ids] == [1, 2, 3]
+    assert [write_id.sequence for write_id in synced.replica_synced.write_ids] == [1, 2, 3]
     assert cluster.told("ranges_compared")
 
 
@@ -159,39 +161,39 @@ def test_siblings_of_both_sides_survive() -> None:
         assert cluster.held(node, KEY) == ["a1", "b1"]
 
 
-def test_node_that_lost_its_disk_gets_everything_back() -> None:
+def test_wiped_node_recovers_all_its_keys() -> None:
     cluster = Cluster(SETTINGS)
     for number in range(1, 31):
         cluster.write("n1", put(f"k{number}", f"a{number}", w=3))
     cluster.result("n1", delete("k7", "a31", cluster.read("n1", "k7").context))
-    before = {each.key: len(each.versions) for each in cluster.cores["n2"].contents()}
+    before = {entry.key: len(entry.versions) for entry in cluster.cores["n2"].contents()}
     cluster.stop("n2")
     cluster.disks["n2"].spaces.clear()
     cluster.start("n2")
     cluster.run(3 * SECOND)
-    assert {each.key: len(each.versions) for each in cluster.cores["n2"].contents()} == before
+    assert {entry.key: len(entry.versions) for entry in cluster.cores["n2"].contents()} == before
 
 
-def test_write_under_way_is_doubted_and_moves_nothing() -> None:
-    """A difference counts if it is still there at the second look."""
+def test_write_in_flight_is_rechecked_and_not_transferred() -> None:
+    """A difference counts only if it still exists at the second comparison."""
     cluster = Cluster(SETTINGS)
     cluster.cut = {("n1", "n2"), ("n1", "n3"), ("n1", "n4"), ("n1", "n5")}
     cluster.send("n1", put(KEY, "a1", w=1))
-    late = [each for each in cluster.queue if each[0] == "n1"]
+    late = [envelope for envelope in cluster.queue if envelope[0] == "n1"]
     cluster.queue.clear()
     cluster.cut.clear()
-    while not total(cluster, "merkle_keys_doubted"):
+    while not counter_total(cluster, "merkle_keys_doubted"):
         cluster.run(10 * MS)
     cluster.queue += late
     cluster.deliver()
     cluster.run(SECOND)
-    assert total(cluster, "merkle_keys_synced") == 0
-    assert total(cluster, "merkle_keys_differing") == 0
-    assert total(cluster, "merkle_keys_settled") > 0
+    assert counter_total(cluster, "merkle_keys_synced") == 0
+    assert counter_total(cluster, "merkle_keys_differing") == 0
+    assert counter_total(cluster, "merkle_keys_settled") > 0
 
 
-def test_last_write_wins_agrees_whatever_the_vectors_say() -> None:
-    """A vector may cover a version that the replica has never held, and that wins elsewhere."""
+def test_last_write_wins_converges_regardless_of_vectors() -> None:
+    """A replica's vector may cover a version that it never stored and that wins elsewhere."""
     cluster = Cluster(replace(SETTINGS, versions=Versions.LWW))
     cluster.wall_offset_ns["n1"] = 10 * SECOND
     cluster.isolate("n1")

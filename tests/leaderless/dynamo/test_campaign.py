@@ -1,4 +1,4 @@
-"""Swarms of leaderless clusters with members that come and go: every seed that ever failed."""
+"""Fuzzing of leaderless clusters with membership changes, including all seeds that once failed."""
 
 import pytest
 
@@ -14,14 +14,14 @@ from tests.support.harness.dynamo_campaign import (
 
 pytestmark = pytest.mark.long  # it simulates many clusters
 
-# In each of them a check took what is right for wrong: final reads asked a majority and so repaired
-# nothing (1000004, 1000018, 1000032), a compare-and-set was not known to have read what it expected
-# (1000019, 1000026, 1000033), a purged delete was missed (1000021, 1000039), eager rings were to
-# give fresh reads (1060458, 1061298), a delete that a crash left on the disk, purged at the start,
-# was called forgotten (1062219, 1062389).
-# The others are mistakes of the core: a node that had been a primary and stood in gave a dot away
-# again (1001274), one that dropped a key had not yet written what it acknowledged of it (1010042),
-# and one left a hint of an old write for a key that was purged meanwhile (1030001).
+# False alarms of a checker: final reads asked only a majority and so repaired nothing (1000004,
+# 1000018, 1000032); a compare-and-set was not treated as a read of its expected value (1000019,
+# 1000026, 1000033); a purged delete was missed (1000021, 1000039); fresh reads were expected with
+# eager ring changes (1060458, 1061298); a tombstone that survived a crash and was purged at startup
+# was reported as lost (1062219, 1062389).
+# Bugs in the core: a former primary reused a dot as a fallback node (1001274); a node dropped a key
+# before its acknowledged write was on disk (1010042); a node stored a hint for an old write of a
+# key that had been purged meanwhile (1030001).
 FAILED = (
     1000004,
     1000018,
@@ -42,14 +42,14 @@ FAILED = (
 
 
 @pytest.mark.parametrize("seed", FAILED)
-def test_a_seed_that_failed_fails_no_more(seed: int) -> None:
+def test_regression_seed_passes(seed: int) -> None:
     simulated = run(seed)
     assert simulated.history.operations
     assert failure(seed, simulated) is None
 
 
 @pytest.mark.parametrize("name", KINDS)
-def test_promises_hold_whatever_befalls_a_cluster(name: str) -> None:
+def test_guarantees_hold_in_every_kind_of_campaign(name: str) -> None:
     seeds = (*range(1, FIRST_KINDS + 1), *range(LATER, LATER + len(KINDS)))
     seed = next(seed for seed in seeds if kind_of(seed) == name)
     simulated = run(seed)
@@ -57,12 +57,12 @@ def test_promises_hold_whatever_befalls_a_cluster(name: str) -> None:
     assert any(fault.effective for fault in simulated.history.faults)
 
 
-def test_fewer_disks_are_wiped_than_acknowledge_a_write() -> None:
+def test_campaign_wipes_fewer_than_w_disks() -> None:
     wipes = []
     for seed in range(FIRST_KINDS * 30):
         if kind_of(seed) == "wipes":
             tables = drawn(seed)
-            wiped = [each for each in tables["fault"] if each["kind"] == "wipe"]
+            wiped = [fault for fault in tables["fault"] if fault["kind"] == "wipe"]
             assert len(wiped) < tables["leaderless"]["dynamo"]["w"]
             wipes += wiped
     assert wipes

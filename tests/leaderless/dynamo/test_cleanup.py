@@ -1,6 +1,6 @@
-"""An acknowledged write survives that its only copy is at a node which owns the key no more.
+"""An acknowledged write survives even if its only copy is on a former owner of the key.
 
-"acorn" lives on n1, n2 and n3 of five nodes.
+"acorn" is stored on n1, n2 and n3 of five nodes.
 """
 
 from dataclasses import replace
@@ -19,28 +19,28 @@ SETTINGS = DynamoSettings(anti_entropy_ns=0, read_repair=ReadRepair.OFF)
 SPARES = ("n6", "n7")
 
 
-def alone_at_n1(settings: DynamoSettings = SETTINGS) -> Cluster:
+def cluster_with_only_copy_on_n1(settings: DynamoSettings = SETTINGS) -> Cluster:
     """Return a cluster where only n1 has a write, and only n2 and n3 can reach it."""
     cluster = Cluster(settings, spares=SPARES)
     number = cluster.send("n1", put(KEY, "a1", level=storage_pb2.CONSISTENCY_ONE))
     assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
     cluster.queue.clear()
-    cluster.cut = {pair for heir in ("n4", "n5", *SPARES) for pair in ((heir, "n1"), ("n1", heir))}
+    cluster.cut = {pair for peer in ("n4", "n5", *SPARES) for pair in ((peer, "n1"), ("n1", peer))}
     return cluster
 
 
-def change(cluster: Cluster, body: control_pb2.CommandRequest) -> None:
+def change_membership(cluster: Cluster, body: control_pb2.CommandRequest) -> None:
     number = cluster.send("n2", body, timeout_ns=60 * SECOND)
     while number not in cluster.replies:
         cluster.run(20 * MS)
     assert isinstance(cluster.replies[number], control_pb2.CommandResponse)
 
 
-def owners_that_hold_it(cluster: Cluster) -> list[list[str]]:
+def writes_on_owners_after_heal(cluster: Cluster) -> list[list[str]]:
     cluster.heal()
     cluster.run(3 * SECOND)
-    assert [name_of(each) for each in cluster.read("n5", KEY).versions] == ["a1"]
-    return [cluster.held(each, KEY) for each in cluster.cores["n2"]._node.ring.preference(KEY)]
+    assert [name_of(version) for version in cluster.read("n5", KEY).versions] == ["a1"]
+    return [cluster.held(owner, KEY) for owner in cluster.cores["n2"]._node.ring.preference(KEY)]
 
 
 @pytest.mark.parametrize(
@@ -55,58 +55,58 @@ def owners_that_hold_it(cluster: Cluster) -> list[list[str]]:
 @pytest.mark.parametrize(
     "body", [remove("n1"), replace_member("n1", "n6")], ids=["left", "replaced"]
 )
-def test_the_only_copy_outlives_its_owner(
+def test_only_copy_survives_the_removal_of_its_owner(
     settings: DynamoSettings, body: control_pb2.CommandRequest
 ) -> None:
-    cluster = alone_at_n1(settings)
-    change(cluster, body)
-    assert owners_that_hold_it(cluster) == [["a1"]] * 3
+    cluster = cluster_with_only_copy_on_n1(settings)
+    change_membership(cluster, body)
+    assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
     assert cluster.held("n1", KEY) == []
 
 
-def test_it_does_after_a_restart_that_forgot_whom_it_was_sent_to() -> None:
-    cluster = alone_at_n1()
+def test_only_copy_survives_a_restart_that_loses_the_pending_write() -> None:
+    cluster = cluster_with_only_copy_on_n1()
     cluster.stop("n1")
     cluster.start("n1")
-    change(cluster, remove("n1"))
+    change_membership(cluster, remove("n1"))
     cluster.stop("n1")
     cluster.start("n1")
-    assert owners_that_hold_it(cluster) == [["a1"]] * 3
+    assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
 
 
-def test_it_is_brought_once_to_owners_that_hold_more() -> None:
-    cluster = alone_at_n1()
+def test_only_copy_is_handed_off_once_to_owners_with_other_siblings() -> None:
+    cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
-    change(cluster, remove("n1"))
+    change_membership(cluster, remove("n1"))
     cluster.write("n2", put(KEY, "b1", w=3))
     cluster.heal()
     cluster.run(3 * SECOND)
     owners = cluster.cores["n2"]._node.ring.preference(KEY)
-    assert [cluster.held(each, KEY) for each in owners] == [["a1", "b1"]] * 3
+    assert [cluster.held(owner, KEY) for owner in owners] == [["a1", "b1"]] * 3
     assert cluster.held("n1", KEY) == []
     assert cluster.counters("n1")["hints_delivered"] <= 3
 
 
-def test_it_does_when_the_ring_changes_again_at_once() -> None:
-    cluster = alone_at_n1()
+def test_only_copy_survives_consecutive_ring_changes() -> None:
+    cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
     for body in (remove("n1"), replace_member("n2", "n6"), replace_member("n3", "n7")):
-        change(cluster, body)
-    assert owners_that_hold_it(cluster) == [["a1"]] * 3
+        change_membership(cluster, body)
+    assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3
 
 
-def test_it_does_when_its_holder_is_to_own_it_again() -> None:
-    cluster = alone_at_n1()
+def test_only_copy_survives_when_its_holder_rejoins() -> None:
+    cluster = cluster_with_only_copy_on_n1()
     cluster.isolate("n1")
-    change(cluster, remove("n1"))
+    change_membership(cluster, remove("n1"))
     cluster.heal()
-    change(cluster, add("n1"))
-    assert ["a1"] in owners_that_hold_it(cluster)
+    change_membership(cluster, add("n1"))
+    assert ["a1"] in writes_on_owners_after_heal(cluster)
 
 
 @pytest.mark.parametrize("detector", Detection)
-def test_a_removed_node_brings_it_however_late_it_is_heard(detector: Detection) -> None:
-    cluster = alone_at_n1(replace(SETTINGS, detector=detector))
-    change(cluster, remove("n1"))
+def test_removed_node_hands_off_its_copy_after_a_long_partition(detector: Detection) -> None:
+    cluster = cluster_with_only_copy_on_n1(replace(SETTINGS, detector=detector))
+    change_membership(cluster, remove("n1"))
     cluster.run(5 * SECOND)
-    assert owners_that_hold_it(cluster) == [["a1"]] * 3
+    assert writes_on_owners_after_heal(cluster) == [["a1"]] * 3

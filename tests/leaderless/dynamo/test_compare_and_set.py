@@ -1,6 +1,6 @@
-"""Compare-and-set by Paxos per key: one order, whoever proposes, crashes or comes too late.
+"""Compare-and-set by per-key Paxos stays linearizable under contention, crashes and delays.
 
-With five nodes "acorn" lives on n1, n2 and n3.
+"acorn" is stored on n1, n2 and n3 of five nodes.
 """
 
 from collections import Counter
@@ -46,25 +46,27 @@ LEADERLESS = Family.LEADERLESS
 UNTIL_CHOSEN = ("prepare", "promise", "propose", "accepted")
 
 
-def swap(
+def run_cas(
     cluster: Cluster, node: str, client: str, sequence: int, expected: str | None, value: str
 ) -> object:
     return cluster.result(node, compare_and_set(client, sequence, expected, value))
 
 
-def serial(cluster: Cluster, node: str = "n5") -> list[str]:
+def read_linearizable(cluster: Cluster, node: str = "n5") -> list[str]:
     response = cluster.result(node, get_serial())
     assert isinstance(response, storage_pb2.GetResponse), response
     return [version.value.decode() for version in response.versions]
 
 
 @contextmanager
-def only(cluster: Cluster, *steps: str) -> Iterator[None]:
-    """Lose every message of Paxos but those of these steps; "store" brings what was chosen."""
+def only_paxos_steps(cluster: Cluster, *steps: str) -> Iterator[None]:
+    """Drop all Paxos messages except those of ``steps``; "store" replicates a chosen value."""
     perform = cluster.perform
 
     def perform_some(node: NodeId, effects: list[Effect]) -> None:
-        perform(node, [each for each in effects if not isinstance(each, Send) or passes(each)])
+        perform(
+            node, [effect for effect in effects if not isinstance(effect, Send) or passes(effect)]
+        )
 
     def passes(send: Send) -> bool:
         assert isinstance(send.message, dynamo_pb2.DynamoMessage)
@@ -78,31 +80,37 @@ def only(cluster: Cluster, *steps: str) -> Iterator[None]:
     cluster.perform = perform  # type: ignore[method-assign]
 
 
-# What it does.
+# Basic behaviour.
 
 
-def test_condition_decides_whichever_node_is_asked() -> None:
+def test_condition_is_checked_through_any_node() -> None:
     cluster = Cluster(SETTINGS)
-    assert isinstance(swap(cluster, "n4", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse)
-    assert swap(cluster, "n1", "b", 1, None, "two") == Conflict("the key exists")
-    assert swap(cluster, "n2", "b", 2, "zero", "two") == Conflict("")
-    assert isinstance(swap(cluster, "n3", "b", 3, "one", "two"), storage_pb2.CompareAndSetResponse)
-    assert serial(cluster) == ["two"]
-    # A quorum of plain reads sees it, too.
-    assert [each.value for each in cluster.read("n5", KEY).versions] == [b"two"]
+    assert isinstance(
+        run_cas(cluster, "n4", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse
+    )
+    assert run_cas(cluster, "n1", "b", 1, None, "two") == Conflict("the key exists")
+    assert run_cas(cluster, "n2", "b", 2, "zero", "two") == Conflict("")
+    assert isinstance(
+        run_cas(cluster, "n3", "b", 3, "one", "two"), storage_pb2.CompareAndSetResponse
+    )
+    assert read_linearizable(cluster) == ["two"]
+    # A plain quorum read sees it too.
+    assert [version.value for version in cluster.read("n5", KEY).versions] == [b"two"]
 
 
-def test_majority_is_enough_and_less_is_refused() -> None:
+def test_majority_suffices_and_a_minority_is_refused() -> None:
     cluster = Cluster(SETTINGS)
     cluster.stop("n3")
-    assert isinstance(swap(cluster, "n1", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse)
+    assert isinstance(
+        run_cas(cluster, "n1", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse
+    )
     cluster.stop("n2")
     cluster.run(SECOND)
-    assert swap(cluster, "n1", "a", 2, "one", "two") == QuorumUnreachable(2, 1)
+    assert run_cas(cluster, "n1", "a", 2, "one", "two") == QuorumUnreachable(2, 1)
 
 
-def test_who_loses_a_ballot_does_not_wait_for_the_dead() -> None:
-    """A majority of three needs both of the living, and one of them refuses."""
+def test_preempted_proposer_does_not_wait_for_a_dead_acceptor() -> None:
+    """A majority of three needs both live nodes, and one of them rejects the ballot."""
     cluster = Cluster(SETTINGS, members=("n1", "n2", "n3"))
     cluster.stop("n3")
     cluster.run(SECOND)
@@ -112,67 +120,74 @@ def test_who_loses_a_ballot_does_not_wait_for_the_dead() -> None:
     ]
     cluster.run(100 * MS)
     results = [cluster.replies[number] for number in numbers]
-    assert sorted(type(each).__name__ for each in results) == ["CompareAndSetResponse", "Conflict"]
+    assert sorted(type(outcome).__name__ for outcome in results) == [
+        "CompareAndSetResponse",
+        "Conflict",
+    ]
 
 
-def test_a_clock_that_is_behind_loses_nothing() -> None:
+def test_slow_clock_loses_no_compare_and_set() -> None:
     """The ballots order the writes; last-write-wins must not undo that."""
     cluster = Cluster(DynamoSettings(versions=Versions.LWW, anti_entropy_ns=0))
     cluster.wall_offset_ns["n1"] = 5 * SECOND
-    swap(cluster, "n1", "a", 1, None, "one")
-    swap(cluster, "n2", "b", 1, "one", "two")
-    assert serial(cluster) == ["two"]
-    assert [each.value for each in cluster.read("n5", KEY).versions] == [b"two"]
+    run_cas(cluster, "n1", "a", 1, None, "one")
+    run_cas(cluster, "n2", "b", 1, "one", "two")
+    assert read_linearizable(cluster) == ["two"]
+    assert [version.value for version in cluster.read("n5", KEY).versions] == [b"two"]
 
 
 def test_retry_of_a_write_that_was_replaced_takes_effect_once() -> None:
     cluster = Cluster(SETTINGS)
-    swap(cluster, "n1", "a", 1, None, "one")
-    swap(cluster, "n1", "b", 1, "one", "two")
-    swap(cluster, "n1", "b", 2, "two", "one")
-    assert isinstance(swap(cluster, "n2", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse)
-    assert serial(cluster) == ["one"]
-    late = swap(cluster, "n2", "b", 1, "one", "two")
+    run_cas(cluster, "n1", "a", 1, None, "one")
+    run_cas(cluster, "n1", "b", 1, "one", "two")
+    run_cas(cluster, "n1", "b", 2, "two", "one")
+    assert isinstance(
+        run_cas(cluster, "n2", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse
+    )
+    assert read_linearizable(cluster) == ["one"]
+    late = run_cas(cluster, "n2", "b", 1, "one", "two")
     assert isinstance(late, OperationError)
     assert not late.definite
-    assert serial(cluster) == ["one"]
+    assert read_linearizable(cluster) == ["one"]
 
 
-# What was left half done.
+# Unfinished proposals.
 
 
-def test_outcome_is_unknown_when_the_accepted_are_not_heard() -> None:
-    """Some replica may have accepted it: whoever comes next may complete it."""
+def test_outcome_is_unknown_when_accept_replies_are_lost() -> None:
+    """A replica may have accepted the proposal, so the next proposer may complete it."""
     cluster = Cluster(SETTINGS)
-    with only(cluster, "prepare", "promise", "propose"):
-        lost = swap(cluster, "n1", "a", 1, None, "one")
+    with only_paxos_steps(cluster, "prepare", "promise", "propose"):
+        lost = run_cas(cluster, "n1", "a", 1, None, "one")
     assert isinstance(lost, QuorumTimeout)
-    assert serial(cluster, "n2") == ["one"]
+    assert read_linearizable(cluster, "n2") == ["one"]
     assert len(cluster.told("proposal_recovered")) == 1
-    # The client tries again, and is told that it was done.
-    assert isinstance(swap(cluster, "n3", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse)
+    # The client's retry learns that the write took effect.
+    assert isinstance(
+        run_cas(cluster, "n3", "a", 1, None, "one"), storage_pb2.CompareAndSetResponse
+    )
 
 
-def test_nothing_was_done_when_nothing_was_proposed() -> None:
+def test_operation_that_was_never_proposed_has_no_effect() -> None:
     cluster = Cluster(SETTINGS)
-    with only(cluster, "prepare"):
-        refused = swap(cluster, "n1", "a", 1, None, "one")
+    with only_paxos_steps(cluster, "prepare"):
+        refused = run_cas(cluster, "n1", "a", 1, None, "one")
     assert isinstance(refused, Overloaded)
-    assert serial(cluster) == []
+    assert read_linearizable(cluster) == []
 
 
-def test_a_chosen_write_that_only_one_replica_stored_is_not_acknowledged() -> None:
-    """Plain reads do not ask what was accepted. The hints of the coordinator bring it to them."""
+def test_chosen_write_stored_on_one_replica_is_not_acknowledged() -> None:
+    """Plain reads ignore accepted proposals. The coordinator's hints deliver the write."""
     cluster = Cluster(SETTINGS)
-    with only(cluster, *UNTIL_CHOSEN):
-        assert swap(cluster, "n1", "a", 1, None, "one") == QuorumTimeout(1, 2)
+    with only_paxos_steps(cluster, *UNTIL_CHOSEN):
+        assert run_cas(cluster, "n1", "a", 1, None, "one") == QuorumTimeout(1, 2)
     cluster.run(SECOND)
     assert cluster.held("n2", KEY) == cluster.held("n3", KEY) == ["a1"]
 
 
 @pytest.mark.parametrize("w", [1, 2, 3])
-def test_a_compare_and_set_waits_for_as_many_copies_as_a_put(w: int) -> None:
-    """And never for less than a majority: a read of R replicas sees it if R + W > N."""
+def test_compare_and_set_waits_for_as_many_replicas_as_a_put(w: int) -> None:
+    """It waits for at least a majority. A read of R replicas sees it if R + W > N."""
     cluster = Cluster(DynamoSettings(w=w, anti_entropy_ns=0))
     number = cluster.send("n1", compare_and_set("a", 1, None, "one"))
     cluster.deliver(only=lambda one, other: "n3" not in (one, other))
@@ -188,12 +203,12 @@ def test_a_compare_and_set_waits_for_as_many_copies_as_a_put(w: int) -> None:
     [compare_and_set("b", 1, None, "two"), get_serial(), compare_and_set("a", 1, None, "one")],
     ids=["refusal", "read", "retry"],
 )
-def test_an_answer_waits_until_a_majority_has_stored_what_it_is_based_on(
+def test_reply_waits_until_a_majority_has_stored_the_value_it_depends_on(
     question: storage_pb2.CompareAndSetRequest | storage_pb2.GetRequest,
 ) -> None:
-    """Else plain reads deny it, and it is gone with one disk."""
+    """Otherwise plain reads miss the value, and the loss of one disk loses it."""
     cluster = Cluster(SETTINGS)
-    with only(cluster, *UNTIL_CHOSEN):
+    with only_paxos_steps(cluster, *UNTIL_CHOSEN):
         cluster.send("n1", compare_and_set("a", 1, None, "one"))
         cluster.deliver()
     cluster.cut = {("n1", "n2"), ("n2", "n1")}
@@ -201,24 +216,24 @@ def test_an_answer_waits_until_a_majority_has_stored_what_it_is_based_on(
     cluster.deliver()
     assert number in cluster.replies
     cluster.stop("n1")
-    assert [each.value for each in cluster.read("n2", KEY).versions] == [b"one"]
+    assert [version.value for version in cluster.read("n2", KEY).versions] == [b"one"]
 
 
-def test_acceptor_remembers_across_a_restart() -> None:
+def test_acceptor_state_survives_a_restart() -> None:
     cluster = Cluster(SETTINGS)
-    with only(cluster, "prepare", "promise", "propose"):
-        swap(cluster, "n1", "a", 1, None, "one")
+    with only_paxos_steps(cluster, "prepare", "promise", "propose"):
+        run_cas(cluster, "n1", "a", 1, None, "one")
     for node in ("n1", "n2", "n3"):
         cluster.stop(node)
     for node in ("n2", "n3"):
         cluster.start(node)
     cluster.run(100 * MS)
-    assert serial(cluster, "n2") == ["one"]
+    assert read_linearizable(cluster, "n2") == ["one"]
 
 
-def test_acceptor_refuses_what_is_below_its_promise() -> None:
+def test_acceptor_rejects_ballots_below_its_promise() -> None:
     acceptors = Acceptors(lambda key: b"")
-    low, high = (dynamo_pb2.Ballot(round=each, actor="n1#1") for each in (1, 2))
+    low, high = (dynamo_pb2.Ballot(round=number, actor="n1#1") for number in (1, 2))
     assert acceptors.prepare(KEY, high).verdict.granted
     assert not acceptors.prepare(KEY, low).verdict.granted
     assert not acceptors.prepare(KEY, high).verdict.granted
@@ -234,12 +249,12 @@ def test_acceptor_refuses_what_is_below_its_promise() -> None:
     assert not record.HasField("accepted")
 
 
-# While its key moves to another node.
+# During a ring change.
 
 
-def test_what_was_chosen_before_its_key_moved_reaches_the_new_owner() -> None:
+def test_value_chosen_before_a_ring_change_reaches_the_new_owner() -> None:
     cluster = Cluster(SETTINGS, spares=("n6",))
-    with only(cluster, *UNTIL_CHOSEN):
+    with only_paxos_steps(cluster, *UNTIL_CHOSEN):
         number = cluster.send("n1", compare_and_set("a", 1, None, "one"))
         cluster.deliver()
     cluster.cut = {("n1", "n2"), ("n2", "n1")}
@@ -248,11 +263,11 @@ def test_what_was_chosen_before_its_key_moved_reaches_the_new_owner() -> None:
     assert isinstance(cluster.replies[changed], control_pb2.CommandResponse)
     assert isinstance(cluster.replies[number], storage_pb2.CompareAndSetResponse)
     cluster.stop("n1")
-    assert [each.value for each in cluster.read("n2", KEY).versions] == [b"one"]
+    assert [version.value for version in cluster.read("n2", KEY).versions] == [b"one"]
 
 
-def test_an_attempt_that_the_move_of_its_key_overtakes_does_nothing() -> None:
-    """The new owner has fetched what was accepted before, and would not hear of more."""
+def test_attempt_interrupted_by_a_ring_change_has_no_effect() -> None:
+    """The new owner has already fetched the accepted proposals, and would miss later ones."""
     cluster = Cluster(SETTINGS, spares=("n6",))
     for node in ("n2", "n3"):
         rival = dynamo_pb2.Ballot(round=9, actor="n3#1")
@@ -269,11 +284,11 @@ def test_an_attempt_that_the_move_of_its_key_overtakes_does_nothing() -> None:
     assert not cluster.read("n6", KEY, r=3).versions
 
 
-# Contention, and mixing.
+# Contention, and mixing with plain writes.
 
 
-def test_of_many_proposers_each_gets_through() -> None:
-    """They back off at random; who lost to another value is told of a conflict."""
+def test_exactly_one_of_many_concurrent_proposers_wins() -> None:
+    """Proposers back off randomly; those that lose to another value get a Conflict."""
     cluster = Cluster(SETTINGS)
     numbers = [
         cluster.send("n1" if number % 2 else "n2", compare_and_set(f"c{number}", 1, None, "x"))
@@ -281,15 +296,17 @@ def test_of_many_proposers_each_gets_through() -> None:
     ]
     cluster.run(SECOND)
     results = [cluster.replies[number] for number in numbers]
-    done = [each for each in results if isinstance(each, storage_pb2.CompareAndSetResponse)]
+    done = [
+        outcome for outcome in results if isinstance(outcome, storage_pb2.CompareAndSetResponse)
+    ]
     assert len(done) == 1
-    assert all(isinstance(each, Conflict) for each in results if each not in done)
+    assert all(isinstance(outcome, Conflict) for outcome in results if outcome not in done)
     assert sum(cluster.counters(node)["ballots_lost"] for node in ("n1", "n2", "n3")) > 0
 
 
-def test_mixing_plain_and_conditional_writes_is_told_once() -> None:
+def test_mixing_plain_and_conditional_writes_is_reported_once() -> None:
     cluster = Cluster(SETTINGS)
-    swap(cluster, "n1", "a", 1, None, "one")
+    run_cas(cluster, "n1", "a", 1, None, "one")
     assert not cluster.told("writes_mixed")
     for number in (1, 2):
         cluster.write("n1", put(KEY, f"b{number}"))
@@ -297,12 +314,12 @@ def test_mixing_plain_and_conditional_writes_is_told_once() -> None:
     assert mixed.writes_mixed.key == KEY
     other = Cluster(SETTINGS)
     other.write("n1", put(KEY, "b1"))
-    swap(other, "n2", "a", 1, "b1", "one")
+    run_cas(other, "n2", "a", 1, "b1", "one")
     assert len(other.told("writes_mixed")) == 1
 
 
-def test_a_compare_and_set_that_loses_to_a_plain_write_at_once_is_told() -> None:
-    """By the wall clock; the plain write came while the replicas agreed."""
+def test_compare_and_set_discarded_by_last_write_wins_is_reported() -> None:
+    """A plain write with a later wall-clock timestamp arrives during the Paxos round."""
     cluster = Cluster(DynamoSettings(versions=Versions.LWW, anti_entropy_ns=0))
     cluster.wall_offset_ns["n2"] = 5 * SECOND
     number = cluster.send("n1", compare_and_set("a", 1, None, "one"))
@@ -314,22 +331,22 @@ def test_a_compare_and_set_that_loses_to_a_plain_write_at_once_is_told() -> None
     assert name_of(dropped.version_dropped.winner) == "b1"
 
 
-def test_siblings_are_nothing_to_compare_with() -> None:
+def test_compare_and_set_fails_on_a_key_with_siblings() -> None:
     cluster = Cluster(SETTINGS)
     cluster.write("n1", put(KEY, "a1"))
     cluster.write("n2", put(KEY, "b1"))
-    refused = swap(cluster, "n1", "c", 1, "a1", "one")
+    refused = run_cas(cluster, "n1", "c", 1, "a1", "one")
     assert isinstance(refused, Conflict)
     assert "2 siblings" in refused.message
 
 
-def test_linearizable_is_a_level_of_reads_only() -> None:
+def test_linearizable_level_is_refused_for_puts() -> None:
     cluster = Cluster(SETTINGS)
     body = put(KEY, "a1", level=storage_pb2.CONSISTENCY_LINEARIZABLE)
     assert isinstance(cluster.result("n1", body), InvalidRequest)
 
 
-# Seeds.
+# Fuzzing.
 
 CONTENDED: dict[str, Any] = {
     "title": "One key",
@@ -352,8 +369,8 @@ CONTENDED: dict[str, Any] = {
 }
 
 
-def contended(seed: int, core: str = "dynamo") -> History:
-    """Return what clients saw of a seed in which all work on one key."""
+def contended_history(seed: int, core: str = "dynamo") -> History:
+    """Return the history of a seed in which all clients use the same key."""
     raw = {**CONTENDED, "cluster": {"leaderless": core}}
     settings = {
         "versions": ["dvv", "dvv", "version_vector", "lww", "hlc"],
@@ -366,35 +383,37 @@ def contended(seed: int, core: str = "dynamo") -> History:
 
 
 def is_linearizable(history: History) -> bool:
-    """Search for one order of all operations on the key."""
+    """Return whether the operations on the key have a linearization."""
     steps = []
-    for each in history.operations:
-        end_ns = None if each.outcome is Outcome.UNKNOWN else each.complete_ns
-        swap = (each.expected, each.value)
-        if each.kind is OperationKind.GET and each.outcome is Outcome.OK:
-            if len(each.seen) > 1:
+    for operation in history.operations:
+        end_ns = None if operation.outcome is Outcome.UNKNOWN else operation.complete_ns
+        swap = (operation.expected, operation.value)
+        if operation.kind is OperationKind.GET and operation.outcome is Outcome.OK:
+            if len(operation.seen) > 1:
                 return False
-            held = each.seen[0].value if each.seen else None
-            steps.append(Step(each.invoke_ns, end_ns, Action("read", None, held)))
-        elif refused(each):
-            steps.append(Step(each.invoke_ns, end_ns, Action("refused", swap)))
-        elif each.kind is not OperationKind.GET and each.outcome is not Outcome.FAIL:
-            steps.append(Step(each.invoke_ns, end_ns, Action("cas", swap)))
+            read_value = operation.seen[0].value if operation.seen else None
+            steps.append(Step(operation.invoke_ns, end_ns, Action("read", None, read_value)))
+        elif refused(operation):
+            steps.append(Step(operation.invoke_ns, end_ns, Action("refused", swap)))
+        elif operation.kind is not OperationKind.GET and operation.outcome is not Outcome.FAIL:
+            steps.append(Step(operation.invoke_ns, end_ns, Action("cas", swap)))
     steps.sort(key=lambda step: step.invoke_ns)
     return search(steps, Register(), Budget()).verdict is Verdict.VALID
 
 
 def test_every_seed_is_linearizable() -> None:
-    histories = [contended(seed) for seed in range(10)]
+    histories = [contended_history(seed) for seed in range(10)]
     assert all(map(is_linearizable, histories))
-    outcomes = Counter(each.outcome for history in histories for each in history.operations)
+    outcomes = Counter(
+        operation.outcome for history in histories for operation in history.operations
+    )
     events = Counter(event.name for history in histories for event in history.events)
     assert outcomes[Outcome.OK] > 10 * 30
     assert outcomes[Outcome.UNKNOWN] > 7
     assert events["proposal_recovered"] > 7
 
 
-def test_a_swarm_finds_who_answers_before_plain_reads_can_see_it() -> None:
+def test_fuzzer_finds_acknowledgement_before_plain_reads_see_the_write() -> None:
     raw = {
         "title": "Chosen, and not stored",
         "question": "Do plain reads see it?",
@@ -412,10 +431,10 @@ def test_a_swarm_finds_who_answers_before_plain_reads_can_see_it() -> None:
         next(iter(swarm({**raw, "cluster": {"leaderless": core}}, "early", [(39, LEADERLESS)])))
         for core in (early, "dynamo")
     ]
-    assert [each.failure and each.failure.check for each in found] == ["freshness", None]
+    assert [trial.failure and trial.failure.check for trial in found] == ["freshness", None]
 
 
 @pytest.mark.parametrize("broken", ["forgets_promises", "leaves_it_half_done"])
 def test_broken_acceptors_are_caught(broken: str) -> None:
     core = f"tests.support.faulty.broken_dynamo:{broken}"
-    assert not all(is_linearizable(contended(seed, core)) for seed in range(10))
+    assert not all(is_linearizable(contended_history(seed, core)) for seed in range(10))

@@ -1,6 +1,6 @@
-"""Contexts, retries, read repair, and what is told when writes meet.
+"""Causal contexts, retries, read repair, and the events that conflicts emit.
 
-With five nodes and N=3, "acorn" lives on n1, n2 and n3, in this order of preference.
+With five nodes and N=3, the preference list of "acorn" is n1, n2, n3.
 """
 
 from leaderless.dynamo import DynamoSettings
@@ -23,11 +23,11 @@ from tests.support.harness.dynamo_cluster import (
 )
 
 KEY = "acorn"
-FIRST, OTHER, THIRD = "n1", "n2", "n3"
-OUTSIDER, STRANGER = "n4", "n5"
+FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA = "n1", "n2", "n3"
+NON_REPLICA, OTHER_NON_REPLICA = "n4", "n5"
 
 
-def names(response: storage_pb2.GetResponse) -> list[str]:
+def write_names(response: storage_pb2.GetResponse) -> list[str]:
     return sorted(name_of(version) for version in response.versions)
 
 
@@ -37,46 +37,46 @@ def names(response: storage_pb2.GetResponse) -> list[str]:
 def test_context_after_a_put_does_not_cover_the_unread_sibling() -> None:
     """Otherwise a's second put would erase b's, which a has never read."""
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "b1"))
-    context = cluster.write(FIRST, put(KEY, "a1")).context
-    cluster.write(OTHER, put(KEY, "a2", context))
-    assert names(cluster.read(FIRST, KEY, r=3)) == ["a2", "b1"]
+    cluster.write(FIRST_REPLICA, put(KEY, "b1"))
+    context = cluster.write(FIRST_REPLICA, put(KEY, "a1")).context
+    cluster.write(SECOND_REPLICA, put(KEY, "a2", context))
+    assert write_names(cluster.read(FIRST_REPLICA, KEY, r=3)) == ["a2", "b1"]
 
 
-def test_context_after_a_put_replaces_what_was_read_before() -> None:
+def test_context_after_a_put_covers_earlier_reads() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "b1"))
-    context = cluster.read(THIRD, KEY).context
-    context = cluster.write(FIRST, put(KEY, "a1", context)).context
-    cluster.write(OTHER, put(KEY, "a2", context))
-    assert names(cluster.read(FIRST, KEY, r=3)) == ["a2"]
+    cluster.write(FIRST_REPLICA, put(KEY, "b1"))
+    context = cluster.read(THIRD_REPLICA, KEY).context
+    context = cluster.write(FIRST_REPLICA, put(KEY, "a1", context)).context
+    cluster.write(SECOND_REPLICA, put(KEY, "a2", context))
+    assert write_names(cluster.read(FIRST_REPLICA, KEY, r=3)) == ["a2"]
 
 
-def test_read_covers_all_siblings_it_shows() -> None:
+def test_read_context_covers_all_returned_siblings() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "a1"))
-    cluster.write(THIRD, put(KEY, "b1"))
-    read = cluster.read(OUTSIDER, KEY)
-    assert names(read) == ["a1", "b1"]
-    cluster.write(OTHER, put(KEY, "c1", read.context))
-    assert names(cluster.read(FIRST, KEY, r=3)) == ["c1"]
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.write(THIRD_REPLICA, put(KEY, "b1"))
+    read = cluster.read(NON_REPLICA, KEY)
+    assert write_names(read) == ["a1", "b1"]
+    cluster.write(SECOND_REPLICA, put(KEY, "c1", read.context))
+    assert write_names(cluster.read(FIRST_REPLICA, KEY, r=3)) == ["c1"]
 
 
 def test_delete_is_a_version_like_any_other() -> None:
     cluster = Cluster()
-    context = cluster.write(FIRST, put(KEY, "a1")).context
-    deleted = cluster.result(FIRST, delete(KEY, "a2", context))
+    context = cluster.write(FIRST_REPLICA, put(KEY, "a1")).context
+    deleted = cluster.result(FIRST_REPLICA, delete(KEY, "a2", context))
     assert isinstance(deleted, storage_pb2.DeleteResponse)
-    (tombstone,) = cluster.read(THIRD, KEY).versions
+    (tombstone,) = cluster.read(THIRD_REPLICA, KEY).versions
     assert tombstone.tombstone
     assert name_of(tombstone) == "a2"
     assert tombstone.value == b""
-    cluster.write(FIRST, put(KEY, "b1"))
-    assert names(cluster.read(THIRD, KEY)) == ["a2", "b1"]
+    cluster.write(FIRST_REPLICA, put(KEY, "b1"))
+    assert write_names(cluster.read(THIRD_REPLICA, KEY)) == ["a2", "b1"]
 
 
-def test_missing_key_is_a_result() -> None:
-    response = Cluster().read(OUTSIDER, KEY)
+def test_read_of_a_missing_key_returns_no_versions() -> None:
+    response = Cluster().read(NON_REPLICA, KEY)
     assert list(response.versions) == []
     assert response.context == b""
 
@@ -86,47 +86,49 @@ def test_missing_key_is_a_result() -> None:
 
 def test_retry_at_the_coordinator_makes_no_sibling() -> None:
     cluster = Cluster()
-    first = cluster.write(FIRST, put(KEY, "a1"))
-    second = cluster.write(FIRST, put(KEY, "a1"))
+    first = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    second = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     assert second.dot == first.dot
-    assert cluster.counters(FIRST)["writes_recognised"] == 1
-    assert names(cluster.read(FIRST, KEY)) == ["a1"]
+    assert cluster.counters(FIRST_REPLICA)["writes_recognised"] == 1
+    assert write_names(cluster.read(FIRST_REPLICA, KEY)) == ["a1"]
 
 
 def test_retry_at_another_replica_that_holds_it_keeps_its_dot() -> None:
     cluster = Cluster()
-    first = cluster.write(FIRST, put(KEY, "a1"))
-    again = cluster.write(THIRD, put(KEY, "a1"))
+    first = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    again = cluster.write(THIRD_REPLICA, put(KEY, "a1"))
     assert again.dot == first.dot
-    assert again.served.node == THIRD
+    assert again.served.node == THIRD_REPLICA
 
 
-def test_retry_spreads_a_write_that_was_cut_off() -> None:
+def test_retry_replicates_a_write_that_a_partition_blocked() -> None:
     cluster = Cluster()
-    cluster.isolate(FIRST)
-    number = cluster.send(FIRST, put(KEY, "a1"))
+    cluster.isolate(FIRST_REPLICA)
+    number = cluster.send(FIRST_REPLICA, put(KEY, "a1"))
     cluster.run(500 * MS)
     assert isinstance(cluster.replies[number], QuorumTimeout)
     cluster.heal()
     cluster.run(300 * MS)
-    cluster.write(FIRST, put(KEY, "a1"))
-    assert all(cluster.held(node, KEY) == ["a1"] for node in (FIRST, OTHER, THIRD))
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    assert all(
+        cluster.held(node, KEY) == ["a1"] for node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA)
+    )
 
 
 def test_retry_elsewhere_before_the_first_attempt_arrives_is_shown_once() -> None:
     """Two coordinators give one write two dots; readers see one write, and can replace it."""
     cluster = Cluster()
-    cluster.isolate(FIRST)
-    cluster.send(FIRST, put(KEY, "a1"))
+    cluster.isolate(FIRST_REPLICA)
+    cluster.send(FIRST_REPLICA, put(KEY, "a1"))
     cluster.run(500 * MS)
-    cluster.write(THIRD, put(KEY, "a1"))
+    cluster.write(THIRD_REPLICA, put(KEY, "a1"))
     cluster.heal()
     cluster.run(300 * MS)
-    read = cluster.read(OTHER, KEY, r=3)
-    assert names(read) == ["a1"]
+    read = cluster.read(SECOND_REPLICA, KEY, r=3)
+    assert write_names(read) == ["a1"]
     assert cluster.told("siblings_created") == []
-    cluster.write(THIRD, put(KEY, "b1", read.context))
-    assert names(cluster.read(OTHER, KEY, r=3)) == ["b1"]
+    cluster.write(THIRD_REPLICA, put(KEY, "b1", read.context))
+    assert write_names(cluster.read(SECOND_REPLICA, KEY, r=3)) == ["b1"]
 
 
 # Read repair.
@@ -134,121 +136,129 @@ def test_retry_elsewhere_before_the_first_attempt_arrives_is_shown_once() -> Non
 
 def test_stale_replica_is_repaired_after_the_reply() -> None:
     cluster = Cluster()
-    cluster.isolate(THIRD)
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.isolate(THIRD_REPLICA)
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    assert cluster.held(THIRD, KEY) == []
-    number = cluster.send(FIRST, get(KEY))
-    cluster.deliver(only=lambda sender, to: THIRD not in (sender, to))
+    assert cluster.held(THIRD_REPLICA, KEY) == []
+    number = cluster.send(FIRST_REPLICA, get(KEY))
+    cluster.deliver(only=lambda sender, to: THIRD_REPLICA not in (sender, to))
     assert number in cluster.replies
-    assert cluster.held(THIRD, KEY) == []
+    assert cluster.held(THIRD_REPLICA, KEY) == []
     cluster.deliver()
-    assert cluster.held(THIRD, KEY) == ["a1"]
+    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
     (event,) = cluster.told("read_repaired")
-    assert event.read_repaired.replica == THIRD
+    assert event.read_repaired.replica == THIRD_REPLICA
     assert [id.client_id for id in event.read_repaired.write_ids] == ["a"]
-    assert cluster.counters(FIRST)["read_repairs"] == 1
+    assert cluster.counters(FIRST_REPLICA)["read_repairs"] == 1
 
 
 def test_stale_coordinator_repairs_itself() -> None:
     cluster = Cluster()
-    cluster.isolate(THIRD)
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.isolate(THIRD_REPLICA)
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    assert names(cluster.read(THIRD, KEY)) == ["a1"]
-    assert cluster.held(THIRD, KEY) == ["a1"]
-    assert [event.read_repaired.replica for event in cluster.told("read_repaired")] == [THIRD]
+    assert write_names(cluster.read(THIRD_REPLICA, KEY)) == ["a1"]
+    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
+    assert [event.read_repaired.replica for event in cluster.told("read_repaired")] == [
+        THIRD_REPLICA
+    ]
 
 
-def test_read_repair_can_be_off_and_is_counted_all_the_same() -> None:
+def test_mismatches_are_counted_with_read_repair_off() -> None:
     cluster = Cluster(DynamoSettings(read_repair=ReadRepair.OFF))
-    cluster.isolate(THIRD)
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.isolate(THIRD_REPLICA)
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    cluster.read(FIRST, KEY, r=3)
-    assert cluster.held(THIRD, KEY) == []
-    assert cluster.counters(FIRST)["read_mismatches"] == 1
-    assert cluster.counters(FIRST)["read_repairs_sent"] == 0
+    cluster.read(FIRST_REPLICA, KEY, r=3)
+    assert cluster.held(THIRD_REPLICA, KEY) == []
+    assert cluster.counters(FIRST_REPLICA)["read_mismatches"] == 1
+    assert cluster.counters(FIRST_REPLICA)["read_repairs_sent"] == 0
 
 
 def test_late_repair_does_not_undo_a_newer_write() -> None:
     cluster = Cluster()
-    cluster.isolate(THIRD)
-    old = cluster.write(FIRST, put(KEY, "a1"))
+    cluster.isolate(THIRD_REPLICA)
+    old = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    cluster.send(FIRST, get(KEY))
-    cluster.deliver(only=lambda sender, to: to != THIRD or _is_load(cluster, sender, to))
-    repair, cluster.queue = [each for each in cluster.queue if each[1] == THIRD], []
-    assert [bool(each[2].batch.repairs) for each in repair] == [True]  # type: ignore[attr-defined]
-    cluster.write(THIRD, put(KEY, "b1", old.context))
-    cluster.write(THIRD, put(KEY, "c1"))
+    cluster.send(FIRST_REPLICA, get(KEY))
+    cluster.deliver(only=lambda sender, to: to != THIRD_REPLICA or _is_load(cluster, sender, to))
+    repair, cluster.queue = (
+        [envelope for envelope in cluster.queue if envelope[1] == THIRD_REPLICA],
+        [],
+    )
+    assert [bool(envelope[2].batch.repairs) for envelope in repair] == [True]  # type: ignore[attr-defined]
+    cluster.write(THIRD_REPLICA, put(KEY, "b1", old.context))
+    cluster.write(THIRD_REPLICA, put(KEY, "c1"))
     cluster.queue += repair
     cluster.deliver()
-    assert cluster.held(THIRD, KEY) == ["b1", "c1"]
+    assert cluster.held(THIRD_REPLICA, KEY) == ["b1", "c1"]
     assert cluster.told("read_repaired") == []
 
 
 def _is_load(cluster: Cluster, sender: str, to: str) -> bool:
-    messages = [each[2] for each in cluster.queue if each[:2] == (sender, to)]
-    return any(isinstance(each, dynamo_pb2.DynamoMessage) and each.batch.loads for each in messages)
+    messages = [envelope[2] for envelope in cluster.queue if envelope[:2] == (sender, to)]
+    return any(
+        isinstance(message, dynamo_pb2.DynamoMessage) and message.batch.loads
+        for message in messages
+    )
 
 
-def test_replica_that_seems_dead_does_not_hold_up_the_repair_of_others() -> None:
+def test_suspected_replica_does_not_delay_the_repair_of_others() -> None:
     cluster = Cluster()
-    cluster.isolate(THIRD)
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.isolate(THIRD_REPLICA)
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.heal()
-    cluster.stop(OTHER)
+    cluster.stop(SECOND_REPLICA)
     cluster.run(700 * MS)
-    cluster.send(FIRST, get(KEY))
+    cluster.send(FIRST_REPLICA, get(KEY))
     cluster.deliver()
-    assert cluster.held(THIRD, KEY) == ["a1"]
+    assert cluster.held(THIRD_REPLICA, KEY) == ["a1"]
 
 
 def test_equal_answers_cause_no_repair() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "a1"))
-    cluster.read(FIRST, KEY, r=3)
-    assert cluster.counters(FIRST)["read_mismatches"] == 0
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.read(FIRST_REPLICA, KEY, r=3)
+    assert cluster.counters(FIRST_REPLICA)["read_mismatches"] == 0
 
 
 # Events.
 
 
-def test_siblings_are_told_once_by_each_replica() -> None:
+def test_each_replica_reports_new_siblings_once() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "a1"))
-    cluster.write(THIRD, put(KEY, "b1"))
-    cluster.read(FIRST, KEY, r=3)
-    for node in (FIRST, OTHER, THIRD):
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.write(THIRD_REPLICA, put(KEY, "b1"))
+    cluster.read(FIRST_REPLICA, KEY, r=3)
+    for node in (FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA):
         (event,) = cluster.told("siblings_created", node)
-        told = event.siblings_created.versions
-        assert sorted(map(name_of, told)) == ["a1", "b1"]
-        assert all(version.value == b"" for version in told)
+        reported = event.siblings_created.versions
+        assert sorted(map(name_of, reported)) == ["a1", "b1"]
+        assert all(version.value == b"" for version in reported)
         assert cluster.counters(node)["siblings_created"] == 1
 
 
-def test_resolution_is_told_with_what_it_dropped() -> None:
+def test_resolution_event_lists_the_dropped_siblings() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "a1"))
-    cluster.write(THIRD, put(KEY, "b1"))
-    context = cluster.read(FIRST, KEY).context
-    cluster.write(FIRST, put(KEY, "c1", context))
-    event = cluster.told("siblings_resolved", FIRST)[0].siblings_resolved
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.write(THIRD_REPLICA, put(KEY, "b1"))
+    context = cluster.read(FIRST_REPLICA, KEY).context
+    cluster.write(FIRST_REPLICA, put(KEY, "c1", context))
+    event = cluster.told("siblings_resolved", FIRST_REPLICA)[0].siblings_resolved
     assert event.resolved_by == write_id("c1")
     assert sorted(map(name_of, event.dropped)) == ["a1", "b1"]
     assert len(cluster.told("siblings_resolved")) == 3
 
 
-def test_overwriting_what_was_read_tells_nothing() -> None:
+def test_overwriting_a_read_version_emits_no_event() -> None:
     cluster = Cluster()
-    context = cluster.write(FIRST, put(KEY, "a1")).context
-    cluster.write(FIRST, put(KEY, "a2", context))
+    context = cluster.write(FIRST_REPLICA, put(KEY, "a1")).context
+    cluster.write(FIRST_REPLICA, put(KEY, "a2", context))
     kinds = {event.WhichOneof("kind") for _, event in cluster.events}
     assert kinds == {"role_changed"}
 
 
-def test_suspicion_and_trust_are_told_once_each() -> None:
+def test_suspicion_and_recovery_are_each_reported_once() -> None:
     cluster = Cluster()
     cluster.isolate("n5")
     cluster.run(2 * SECOND)
@@ -270,15 +280,15 @@ def test_suspicion_and_trust_are_told_once_each() -> None:
 
 
 def test_write_with_a_slow_clock_is_acknowledged_and_lost() -> None:
-    """Leaderless facts: lost update by clock skew. The event names what vanished."""
+    """Clock skew causes a lost update. The event names the discarded write."""
     cluster = Cluster(DynamoSettings(versions=Versions.LWW))
-    cluster.wall_offset_ns[FIRST] = 5 * SECOND
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.wall_offset_ns[FIRST_REPLICA] = 5 * SECOND
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.run(SECOND)
-    context = cluster.read(THIRD, KEY).context
-    acknowledged = cluster.write(THIRD, put(KEY, "b1", context, w=3))
+    context = cluster.read(THIRD_REPLICA, KEY).context
+    acknowledged = cluster.write(THIRD_REPLICA, put(KEY, "b1", context, w=3))
     assert len(acknowledged.served.replicas) == 3
-    assert names(cluster.read(OUTSIDER, KEY, r=3)) == ["a1"]
+    assert write_names(cluster.read(NON_REPLICA, KEY, r=3)) == ["a1"]
     (event,) = cluster.told("version_dropped")
     assert name_of(event.version_dropped.dropped) == "b1"
     assert name_of(event.version_dropped.winner) == "a1"
@@ -287,10 +297,10 @@ def test_write_with_a_slow_clock_is_acknowledged_and_lost() -> None:
 
 def test_last_write_wins_returns_one_version() -> None:
     cluster = Cluster(DynamoSettings(versions=Versions.LWW))
-    cluster.write(FIRST, put(KEY, "a1"))
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
     cluster.run(10 * MS)
-    cluster.write(THIRD, put(KEY, "b1"))
-    assert names(cluster.read(OUTSIDER, KEY, r=3)) == ["b1"]
+    cluster.write(THIRD_REPLICA, put(KEY, "b1"))
+    assert write_names(cluster.read(NON_REPLICA, KEY, r=3)) == ["b1"]
     dropped = cluster.told("version_dropped")
     assert {name_of(event.version_dropped.dropped) for event in dropped} == {"a1"}
     assert len(dropped) == 3

@@ -1,6 +1,6 @@
-"""Sloppy quorums and hinted handoff: who stands in, what waits for whom, and when it goes.
+"""Sloppy quorums and hinted handoff: choice of fallback nodes, hint storage and replay.
 
-"acorn" lives on n1, n2 and n3 of five nodes; n4 and n5 stand in, in this order.
+"acorn" is stored on n1, n2 and n3 of five nodes; its fallback nodes are n4, then n5.
 """
 
 from dataclasses import replace
@@ -20,8 +20,8 @@ STRICT = DynamoSettings(read_repair=ReadRepair.OFF, anti_entropy_ns=0)
 SLOPPY = replace(STRICT, quorum=Quorum.SLOPPY)
 
 
-def without(settings: DynamoSettings, *dead: str) -> Cluster:
-    """Return a cluster that knows that these nodes are dead."""
+def cluster_with_dead(settings: DynamoSettings, *dead: str) -> Cluster:
+    """Return a cluster in which these nodes are stopped and already suspected."""
     cluster = Cluster(settings)
     for node in dead:
         cluster.stop(node)
@@ -29,67 +29,66 @@ def without(settings: DynamoSettings, *dead: str) -> Cluster:
     return cluster
 
 
-def counted(response: storage_pb2.PutResponse | storage_pb2.GetResponse) -> dict[str, bool]:
+def fallback_by_replica(
+    response: storage_pb2.PutResponse | storage_pb2.GetResponse,
+) -> dict[str, bool]:
     return {replica.node: replica.fallback for replica in response.served.replicas}
 
 
-def names(response: storage_pb2.GetResponse) -> list[str]:
+def write_names(response: storage_pb2.GetResponse) -> list[str]:
     return sorted(name_of(version) for version in response.versions)
 
 
-def test_nobody_stands_in_for_the_living() -> None:
+def test_no_fallback_is_used_while_all_primaries_are_alive() -> None:
     targets = choose_targets(PRIMARIES, ("n4",), lambda node: True, "n1")
     assert targets.asked == PRIMARIES
     assert targets.stand_ins == NOBODY
 
 
-def test_healthy_nodes_stand_in_for_the_dead_in_order_of_the_walk() -> None:
+def test_live_fallbacks_replace_dead_primaries_in_ring_order() -> None:
     targets = choose_targets(PRIMARIES, ("n4", "n5"), lambda node: node not in ("n1", "n4"), "n2")
     assert targets.asked == ("n2", "n3", "n5")
     assert targets.stand_ins == {"n5": "n1"}
 
 
-def test_a_dead_primary_for_whom_nobody_is_left_is_asked_all_the_same() -> None:
+def test_dead_primary_without_a_fallback_is_asked_anyway() -> None:
     targets = choose_targets(PRIMARIES, (), lambda node: node != "n3", "n1")
     assert targets.asked == PRIMARIES
     assert targets.stand_ins == NOBODY
 
 
-def test_a_coordinator_that_is_no_primary_takes_part() -> None:
+def test_coordinator_that_is_not_a_primary_acts_as_a_fallback() -> None:
     targets = choose_targets(PRIMARIES, ("n4", "n5"), lambda node: True, "n5")
     assert targets.asked == ("n1", "n2", "n5")
     assert targets.stand_ins == {"n5": "n3"}
 
 
-def test_sloppy_quorum_counts_stand_ins_and_says_so() -> None:
-    cluster = without(SLOPPY, "n1", "n2")
+def test_sloppy_quorum_counts_fallbacks_and_marks_them() -> None:
+    cluster = cluster_with_dead(SLOPPY, "n1", "n2")
     written = cluster.write("n3", put(KEY, "a1", w=3))
-    assert counted(written) == {"n3": False, "n4": True, "n5": True}
+    assert fallback_by_replica(written) == {"n3": False, "n4": True, "n5": True}
     assert {event.hint_stored.target for event in cluster.told("hint_stored")} == {"n1", "n2"}
-    assert names(cluster.read("n3", KEY, r=3)) == ["a1"]
+    assert write_names(cluster.read("n3", KEY, r=3)) == ["a1"]
 
 
-def test_strict_quorum_refuses_the_same_with_the_numbers() -> None:
-    cluster = without(STRICT, "n1", "n2")
+def test_strict_quorum_refuses_a_write_with_two_dead_primaries() -> None:
+    cluster = cluster_with_dead(STRICT, "n1", "n2")
     assert cluster.result("n3", put(KEY, "a1")) == QuorumUnreachable(2, 1)
 
 
-def test_a_write_without_any_primary_alive_is_taken_by_those_who_stand_in() -> None:
-    cluster = without(SLOPPY, *PRIMARIES)
-    assert set(counted(cluster.write("n4", put(KEY, "a1"))).values()) == {True}
-    assert names(cluster.read("n5", KEY)) == ["a1"]
+def test_fallbacks_accept_a_write_when_all_primaries_are_dead() -> None:
+    cluster = cluster_with_dead(SLOPPY, *PRIMARIES)
+    assert set(fallback_by_replica(cluster.write("n4", put(KEY, "a1"))).values()) == {True}
+    assert write_names(cluster.read("n5", KEY)) == ["a1"]
     for node in PRIMARIES:
         cluster.start(node)
     cluster.run(SECOND)
-    assert [cluster.held(node, KEY) for node in ("n1", "n2", "n3", "n4")] == [["a1"]] * 2 + [
-        cluster.held("n3", KEY),
-        [],
-    ]
-    assert names(cluster.read("n1", KEY, r=2)) == ["a1"]
+    assert [cluster.held(node, KEY) for node in ("n1", "n2", "n3", "n4")] == [["a1"]] * 3 + [[]]
+    assert write_names(cluster.read("n1", KEY, r=2)) == ["a1"]
 
 
-def test_primaries_only_levels_count_no_stand_in() -> None:
-    cluster = without(SLOPPY, "n1", "n2")
+def test_pr_and_pw_do_not_count_fallbacks() -> None:
+    cluster = cluster_with_dead(SLOPPY, "n1", "n2")
     body = put(KEY, "a1")
     body.pw = 2
     assert cluster.result("n3", body) == QuorumUnreachable(2, 1)
@@ -98,14 +97,14 @@ def test_primaries_only_levels_count_no_stand_in() -> None:
     cluster.write("n3", body)
 
 
-def test_settings_ask_for_primaries_too() -> None:
-    cluster = without(replace(SLOPPY, pr=2, pw=2), "n1", "n2")
+def test_pr_and_pw_can_be_set_for_the_cluster() -> None:
+    cluster = cluster_with_dead(replace(SLOPPY, pr=2, pw=2), "n1", "n2")
     assert cluster.result("n3", put(KEY, "a1")) == QuorumUnreachable(2, 1)
     assert cluster.result("n3", get(KEY)) == QuorumUnreachable(2, 1)
 
 
-def test_hints_are_delivered_when_the_target_is_heard_again() -> None:
-    cluster = without(SLOPPY, "n1")
+def test_hints_are_delivered_when_the_target_returns() -> None:
+    cluster = cluster_with_dead(SLOPPY, "n1")
     cluster.write("n2", put(KEY, "a1"))
     (stored,) = cluster.told("hint_stored")
     assert stored.hint_stored.stand_in
@@ -119,7 +118,7 @@ def test_hints_are_delivered_when_the_target_is_heard_again() -> None:
     assert cluster.disks["n4"].spaces["stand-in"] == {}
 
 
-def test_a_stand_in_that_became_a_primary_hands_over_what_it_took_as_one() -> None:
+def test_fallback_that_became_a_primary_still_hands_off_its_hints() -> None:
     cluster = Cluster(SLOPPY)
     cluster.write("n1", put(KEY, "t1"))
     node = cluster.cores["n1"]._node
@@ -128,9 +127,9 @@ def test_a_stand_in_that_became_a_primary_hands_over_what_it_took_as_one() -> No
     for name in others:
         cluster.stop(name)
     cluster.run(700 * MS)
-    assert counted(cluster.write("n4", put(KEY, "m1", w=1))) == {"n4": True}
-    cluster.cores["n4"]._node.merge(KEY, theirs, encoded)  # as when a ring has moved it here
-    assert names(cluster.read("n4", KEY, r=1)) == ["m1", "t1"]
+    assert fallback_by_replica(cluster.write("n4", put(KEY, "m1", w=1))) == {"n4": True}
+    cluster.cores["n4"]._node.merge(KEY, theirs, encoded)  # as after a ring change
+    assert write_names(cluster.read("n4", KEY, r=1)) == ["m1", "t1"]
     for name in others:
         cluster.start(name)
     cluster.run(SECOND)
@@ -139,16 +138,16 @@ def test_a_stand_in_that_became_a_primary_hands_over_what_it_took_as_one() -> No
     assert all(cluster.held(name, KEY) == ["m1", "t1"] for name in handed)
 
 
-def test_what_a_stand_in_keeps_is_listed_as_such() -> None:
-    cluster = without(SLOPPY, "n1")
+def test_contents_mark_fallback_copies() -> None:
+    cluster = cluster_with_dead(SLOPPY, "n1")
     cluster.write("n2", put(KEY, "a1"))
     (kept,) = cluster.cores["n4"].contents()
     assert (kept.key, kept.stand_in, list(kept.owners)) == (KEY, True, list(PRIMARIES))
-    assert not any(each.stand_in for each in cluster.cores["n2"].contents())
+    assert not any(entry.stand_in for entry in cluster.cores["n2"].contents())
 
 
 def test_strict_coordinator_keeps_the_hint() -> None:
-    cluster = without(STRICT, "n3")
+    cluster = cluster_with_dead(STRICT, "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(100 * MS)
     cluster.start("n3")
@@ -156,8 +155,8 @@ def test_strict_coordinator_keeps_the_hint() -> None:
     assert cluster.held("n3", KEY) == ["a1"]
 
 
-def test_a_replica_that_did_not_answer_in_time_is_left_a_hint() -> None:
-    """Nobody suspected n3, and the write was acknowledged long before."""
+def test_replica_that_times_out_gets_a_hint() -> None:
+    """No node suspected n3, and the write was acknowledged long before the timeout."""
     cluster = Cluster(STRICT)
     cluster.isolate("n3")
     cluster.write("n1", put(KEY, "a1"))
@@ -166,10 +165,10 @@ def test_a_replica_that_did_not_answer_in_time_is_left_a_hint() -> None:
     assert [event.hint_stored.target for event in cluster.told("hint_stored")] == ["n3"]
 
 
-def test_any_takes_a_hint_for_a_write() -> None:
-    cluster = without(STRICT, *PRIMARIES)
+def test_level_any_counts_a_hint_as_a_write() -> None:
+    cluster = cluster_with_dead(STRICT, *PRIMARIES)
     written = cluster.write("n4", put(KEY, "a1", level=storage_pb2.CONSISTENCY_ANY))
-    assert counted(written) == {"n4": True}
+    assert fallback_by_replica(written) == {"n4": True}
     cluster.start("n2")
     cluster.run(SECOND)
     assert cluster.held("n2", KEY) == ["a1"]
@@ -180,16 +179,16 @@ def test_any_takes_a_hint_for_a_write() -> None:
     assert cluster.disks["n4"].spaces["stand-in"] == {}
 
 
-def test_any_is_refused_to_reads_and_where_there_are_no_hints() -> None:
+def test_level_any_is_refused_for_reads_and_with_hints_off() -> None:
     level = storage_pb2.CONSISTENCY_ANY
     assert isinstance(Cluster(STRICT).result("n4", get(KEY, level=level)), InvalidRequest)
     cluster = Cluster(replace(STRICT, hints=Hints.OFF))
     assert isinstance(cluster.result("n4", put(KEY, "a1", level=level)), InvalidRequest)
 
 
-def test_stand_ins_never_give_a_dot_away_twice() -> None:
-    """Although they forget the key each time it was handed over, and after a restart."""
-    cluster = without(SLOPPY, *PRIMARIES)
+def test_fallbacks_never_reuse_a_dot() -> None:
+    """This holds although they drop the key after each handoff, and across a restart."""
+    cluster = cluster_with_dead(SLOPPY, *PRIMARIES)
     dots = []
     for round_number in range(1, 5):
         written = cluster.write("n4", put(KEY, f"a{round_number}"))
@@ -208,12 +207,12 @@ def test_stand_ins_never_give_a_dot_away_twice() -> None:
     for node in PRIMARIES:
         cluster.start(node)
     cluster.run(SECOND)
-    assert names(cluster.read("n1", KEY, r=3)) == ["a1", "a2", "a3", "a4"]
+    assert write_names(cluster.read("n1", KEY, r=3)) == ["a1", "a2", "a3", "a4"]
 
 
 @pytest.mark.parametrize(("hints", "kept"), [(Hints.BUFFERED, 0), (Hints.DURABLE, 1)])
 def test_a_crash_loses_buffered_hints(hints: Hints, kept: int) -> None:
-    cluster = without(replace(STRICT, hints=hints), "n3")
+    cluster = cluster_with_dead(replace(STRICT, hints=hints), "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.stop("n1")
     cluster.start("n1")
@@ -222,29 +221,29 @@ def test_a_crash_loses_buffered_hints(hints: Hints, kept: int) -> None:
     assert len(cluster.held("n3", KEY)) == kept
 
 
-def test_buffered_hints_are_written_in_time() -> None:
-    cluster = without(replace(STRICT, hints=Hints.BUFFERED, hint_flush_ns=SECOND), "n3")
+def test_buffered_hints_are_flushed_after_the_interval() -> None:
+    cluster = cluster_with_dead(replace(STRICT, hints=Hints.BUFFERED, hint_flush_ns=SECOND), "n3")
     cluster.write("n1", put(KEY, "a1"))
     assert "hints" not in cluster.disks["n1"].spaces
     cluster.run(1_300 * MS)
     assert len(cluster.disks["n1"].spaces["hints"]) == 1
 
 
-def test_what_counts_for_the_quorum_is_never_buffered() -> None:
-    cluster = without(replace(SLOPPY, hints=Hints.BUFFERED), "n1")
+def test_hints_that_count_for_a_quorum_are_never_buffered() -> None:
+    cluster = cluster_with_dead(replace(SLOPPY, hints=Hints.BUFFERED), "n1")
     cluster.write("n2", put(KEY, "a1"))
     assert len(cluster.disks["n4"].spaces["hints"]) == 1
 
 
-def test_no_hint_is_taken_after_the_window() -> None:
-    cluster = without(replace(STRICT, hint_window_ns=2 * SECOND), "n3")
+def test_no_hint_is_stored_after_the_hint_window() -> None:
+    cluster = cluster_with_dead(replace(STRICT, hint_window_ns=2 * SECOND), "n3")
     keys = [f"k{number}" for number in range(300)]
     mine = [key for key in keys if cluster.cores["n1"]._node.ring.preference(key) == PRIMARIES][:4]
     for number, key in enumerate(mine, 1):
         cluster.write("n1", put(key, f"a{number}"))
         cluster.run(SECOND + 50 * MS)
     refused = [event.hint_refused for event in cluster.told("hint_refused", "n1")]
-    assert {(each.key, each.reason) for each in refused} == {
+    assert {(refusal.key, refusal.reason) for refusal in refused} == {
         (mine[2], "window"),
         (mine[3], "window"),
     }
@@ -254,7 +253,7 @@ def test_no_hint_is_taken_after_the_window() -> None:
 
 
 def test_hints_expire_and_are_counted() -> None:
-    cluster = without(replace(STRICT, hint_expiry_ns=2 * SECOND), "n3")
+    cluster = cluster_with_dead(replace(STRICT, hint_expiry_ns=2 * SECOND), "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(2_500 * MS)
     (expired,) = cluster.told("hint_expired")
@@ -263,8 +262,8 @@ def test_hints_expire_and_are_counted() -> None:
     assert cluster.disks["n1"].spaces["hints"] == {}
 
 
-def test_a_stand_in_without_room_does_not_acknowledge() -> None:
-    cluster = without(replace(SLOPPY, hints_max=1, w=3), "n1")
+def test_fallback_at_its_hint_limit_does_not_acknowledge() -> None:
+    cluster = cluster_with_dead(replace(SLOPPY, hints_max=1, w=3), "n1")
     other = next(
         key
         for key in (f"k{number}" for number in range(300))
@@ -277,13 +276,13 @@ def test_a_stand_in_without_room_does_not_acknowledge() -> None:
     assert refused.hint_refused.reason == "full"
 
 
-def test_replay_keeps_to_its_rate() -> None:
-    """Keys of 2,000 bytes to n3 at 10,000 bytes/s a source: one of them each 200 ms.
+def test_replay_respects_its_rate_limit() -> None:
+    """At 10,000 bytes/s per sender, n3 receives one 2,000-byte key every 200 ms.
 
-    A page is no more than the rate allows in 50 ms: what clients send waits behind it.
+    A page holds at most 50 ms of traffic at that rate, since client requests queue behind it.
     """
     settings = replace(STRICT, hint_bytes_per_s=40_000)
-    cluster = without(settings, "n3")
+    cluster = cluster_with_dead(settings, "n3")
     ring = cluster.cores["n1"]._node.ring
     keys = [
         key for key in (f"k{number}" for number in range(2_000)) if "n3" in ring.preference(key)
@@ -305,7 +304,7 @@ def test_replay_keeps_to_its_rate() -> None:
 
 
 def test_replay_waits_while_clients_keep_the_node_busy() -> None:
-    cluster = without(replace(STRICT, pending_max=100), "n3")
+    cluster = cluster_with_dead(replace(STRICT, pending_max=100), "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(600 * MS)
     cluster.start("n3")
@@ -322,9 +321,9 @@ def test_replay_waits_while_clients_keep_the_node_busy() -> None:
     assert len(cluster.told("hints_delivered")) == 1
 
 
-def test_replay_waits_while_the_node_itself_is_late() -> None:
-    """Nodes that get to run every 250 ms have enough to do with what clients want."""
-    cluster = without(STRICT, "n3")
+def test_replay_waits_while_timers_fire_late() -> None:
+    """A node that only runs every 250 ms is overloaded, and serves its clients first."""
+    cluster = cluster_with_dead(STRICT, "n3")
     cluster.write("n1", put(KEY, "a1"))
     cluster.start("n3")
     for _ in range(8):
@@ -335,16 +334,16 @@ def test_replay_waits_while_the_node_itself_is_late() -> None:
     assert len(cluster.told("hints_delivered")) == 1
 
 
-def test_an_overloaded_node_refuses_before_it_does_anything() -> None:
+def test_overloaded_node_refuses_requests_without_side_effects() -> None:
     cluster = Cluster(replace(STRICT, pending_max=100))
     numbers = [cluster.send("n1", put(KEY, f"a{number}")) for number in range(1, 103)]
     refused = [cluster.replies[number] for number in numbers if number in cluster.replies]
     assert len(refused) == 2
-    assert all(isinstance(each, Overloaded) for each in refused)
+    assert all(isinstance(refusal, Overloaded) for refusal in refused)
     assert cluster.counters("n1")["overloaded"] == 2
 
 
-def test_a_deleted_key_is_handed_over_as_its_tombstone() -> None:
+def test_deleted_key_is_handed_off_as_a_tombstone() -> None:
     cluster = Cluster(SLOPPY)
     context = cluster.write("n1", put(KEY, "a1", w=3)).context
     cluster.stop("n1")

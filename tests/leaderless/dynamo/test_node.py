@@ -1,6 +1,6 @@
-"""What a node keeps over a restart, in which order it lets things out, what it tells of itself.
+"""State across restarts, the order of effects, and a node's status and contents.
 
-With five nodes and N=3, "acorn" lives on n1, n2 and n3, in this order of preference.
+With five nodes and N=3, the preference list of "acorn" is n1, n2, n3.
 """
 
 from dataclasses import replace
@@ -27,11 +27,11 @@ from tests.support.harness.dynamo_cluster import (
 )
 
 KEY = "acorn"
-FIRST, OTHER, THIRD = "n1", "n2", "n3"
-OUTSIDER, STRANGER = "n4", "n5"
+FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA = "n1", "n2", "n3"
+NON_REPLICA, OTHER_NON_REPLICA = "n4", "n5"
 
 
-def names(response: storage_pb2.GetResponse) -> list[str]:
+def write_names(response: storage_pb2.GetResponse) -> list[str]:
     return sorted(name_of(version) for version in response.versions)
 
 
@@ -42,21 +42,24 @@ def request_of(body: storage_pb2.PutRequest) -> Request:
 # Persistence and restart.
 
 
-def test_no_answer_leaves_before_what_it_speaks_of_is_durable() -> None:
-    """In each list: what asks others, the write of the own copy, answers to nodes and clients."""
+def test_no_reply_is_sent_before_its_data_is_durable() -> None:
+    """The order is: requests to peers, the local disk write, replies to peers and clients."""
     cluster = Cluster()
     for effects in cluster.effects.values():
         effects.clear()
-    cluster.write(FIRST, put(KEY, "a1"))
-    first = [type(effect) for effect in cluster.effects[FIRST]]
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    first = [type(effect) for effect in cluster.effects[FIRST_REPLICA]]
     assert first[:3] == [Send, Send, Persist]
     assert Reply in first
-    assert [type(effect) for effect in cluster.effects[THIRD]] == [Persist, Send]
-    core = cluster.cores[FIRST]
+    assert [type(effect) for effect in cluster.effects[THIRD_REPLICA]] == [Persist, Send]
+    core = cluster.cores[FIRST_REPLICA]
     request = [put(KEY, "b1", w=1), put("lime", "b2", w=1)]
     for number, body in enumerate(request):
-        cluster.perform(FIRST, core.submit(cluster.instant(FIRST), 900 + number, request_of(body)))
-    order = [type(effect) for effect in core.flush(cluster.instant(FIRST))]
+        cluster.perform(
+            FIRST_REPLICA,
+            core.submit(cluster.instant(FIRST_REPLICA), 900 + number, request_of(body)),
+        )
+    order = [type(effect) for effect in core.flush(cluster.instant(FIRST_REPLICA))]
     ranks = [[Send, Persist, Reply, Observe].index(kind) for kind in order]
     assert ranks == sorted(ranks)
     assert order.count(Persist) == 1
@@ -64,39 +67,43 @@ def test_no_answer_leaves_before_what_it_speaks_of_is_durable() -> None:
 
 def test_restarted_node_has_its_keys_and_is_a_new_actor() -> None:
     cluster = Cluster()
-    before = cluster.write(FIRST, put(KEY, "a1"))
-    cluster.stop(FIRST)
-    cluster.start(FIRST)
+    before = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.stop(FIRST_REPLICA)
+    cluster.start(FIRST_REPLICA)
     cluster.deliver()
-    assert cluster.held(FIRST, KEY) == ["a1"]
-    after = cluster.write(FIRST, put(KEY, "a2", before.context))
+    assert cluster.held(FIRST_REPLICA, KEY) == ["a1"]
+    after = cluster.write(FIRST_REPLICA, put(KEY, "a2", before.context))
     assert after.dot.actor != before.dot.actor
-    assert names(cluster.read(THIRD, KEY, r=3)) == ["a2"]
+    assert write_names(cluster.read(THIRD_REPLICA, KEY, r=3)) == ["a2"]
 
 
-def test_a_write_leaves_before_it_is_synced_here_and_is_answered_after() -> None:
-    """All replicas sync at once: a coordinator that synced first would cost a sync more."""
+def test_write_is_sent_before_the_local_sync_and_acknowledged_after_it() -> None:
+    """All replicas sync in parallel: syncing on the coordinator first would add latency."""
     cluster = Cluster()
-    core = cluster.cores[FIRST]
-    cluster.perform(FIRST, core.submit(cluster.instant(FIRST), 900, request_of(put(KEY, "a1"))))
-    order = [type(effect) for effect in core.flush(cluster.instant(FIRST))]
+    core = cluster.cores[FIRST_REPLICA]
+    cluster.perform(
+        FIRST_REPLICA, core.submit(cluster.instant(FIRST_REPLICA), 900, request_of(put(KEY, "a1")))
+    )
+    order = [type(effect) for effect in core.flush(cluster.instant(FIRST_REPLICA))]
     assert order == [Send, Send, Persist]
 
 
-def test_a_dot_that_a_crash_forgot_is_not_given_away_again() -> None:
+def test_dot_lost_in_a_crash_is_not_reused() -> None:
     """The coordinator dies between sending a write and syncing it."""
     cluster = Cluster()
-    core = cluster.cores[FIRST]
-    cluster.perform(FIRST, core.submit(cluster.instant(FIRST), 900, request_of(put(KEY, "a1"))))
-    effects = core.flush(cluster.instant(FIRST))
-    cluster.perform(FIRST, effects[: effects.index(next(filter(is_persist, effects)))])
-    cluster.stop(FIRST)
+    core = cluster.cores[FIRST_REPLICA]
+    cluster.perform(
+        FIRST_REPLICA, core.submit(cluster.instant(FIRST_REPLICA), 900, request_of(put(KEY, "a1")))
+    )
+    effects = core.flush(cluster.instant(FIRST_REPLICA))
+    cluster.perform(FIRST_REPLICA, effects[: effects.index(next(filter(is_persist, effects)))])
+    cluster.stop(FIRST_REPLICA)
     cluster.deliver()
-    cluster.start(FIRST)
+    cluster.start(FIRST_REPLICA)
     cluster.deliver()
-    assert cluster.held(FIRST, KEY) == []
-    cluster.write(FIRST, put(KEY, "b1"))
-    assert names(cluster.read(THIRD, KEY, r=3)) == ["a1", "b1"]
+    assert cluster.held(FIRST_REPLICA, KEY) == []
+    cluster.write(FIRST_REPLICA, put(KEY, "b1"))
+    assert write_names(cluster.read(THIRD_REPLICA, KEY, r=3)) == ["a1", "b1"]
 
 
 def is_persist(effect: Effect) -> bool:
@@ -104,17 +111,17 @@ def is_persist(effect: Effect) -> bool:
 
 
 def test_wiped_node_is_a_new_actor() -> None:
-    """The same node may start with the same random numbers: the clock makes the difference."""
+    """Even with the same random seed, the wall clock makes the actor name differ."""
     cluster = Cluster()
-    before = cluster.write(FIRST, put(KEY, "a1"))
-    wipe(cluster, FIRST)
-    after = cluster.write(FIRST, put(KEY, "b1"))
+    before = cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    wipe(cluster, FIRST_REPLICA)
+    after = cluster.write(FIRST_REPLICA, put(KEY, "b1"))
     assert after.dot.actor != before.dot.actor
-    assert names(cluster.read(THIRD, KEY, r=3)) == ["a1", "b1"]
+    assert write_names(cluster.read(THIRD_REPLICA, KEY, r=3)) == ["a1", "b1"]
 
 
 def wipe(cluster: Cluster, node: str) -> None:
-    """Stop a node, take its disk away, and start it with the random numbers it had before."""
+    """Stop a node, erase its disk, and restart it with the same random seed as before."""
     cluster.stop(node)
     cluster.disks[node] = Disk()
     cluster.run(MS)
@@ -126,39 +133,39 @@ def wipe(cluster: Cluster, node: str) -> None:
 def test_wiped_node_coordinates_for_others_at_once() -> None:
     cluster = Cluster()
     for number in range(1, 6):
-        cluster.stop(FIRST)
-        cluster.start(FIRST)
+        cluster.stop(FIRST_REPLICA)
+        cluster.start(FIRST_REPLICA)
         cluster.deliver()
-        cluster.write(OUTSIDER, put(KEY, f"a{number}"))
-    wipe(cluster, FIRST)
-    assert cluster.write(OUTSIDER, put(KEY, "b1")).served.node == FIRST
+        cluster.write(NON_REPLICA, put(KEY, f"a{number}"))
+    wipe(cluster, FIRST_REPLICA)
+    assert cluster.write(NON_REPLICA, put(KEY, "b1")).served.node == FIRST_REPLICA
 
 
-def test_operations_of_a_wiped_node_do_not_pass_for_repeated_ones() -> None:
+def test_forwards_from_a_wiped_node_are_not_treated_as_duplicates() -> None:
     cluster = Cluster()
     for number in range(1, 6):
-        cluster.write(OUTSIDER, put(KEY, f"a{number}"))
-    wipe(cluster, OUTSIDER)
-    assert cluster.write(OUTSIDER, put(KEY, "b1")).served.node == FIRST
+        cluster.write(NON_REPLICA, put(KEY, f"a{number}"))
+    wipe(cluster, NON_REPLICA)
+    assert cluster.write(NON_REPLICA, put(KEY, "b1")).served.node == FIRST_REPLICA
 
 
-def test_answers_to_an_earlier_life_are_not_counted() -> None:
-    """The acknowledgement of an old write must not pass for one of a new write."""
+def test_replies_to_an_earlier_process_lifetime_are_not_counted() -> None:
+    """The acknowledgement of an old write must not count for a new write."""
     cluster = Cluster()
-    cluster.send(FIRST, put(KEY, "a1"))
-    cluster.deliver(only=lambda sender, to: sender == FIRST)
-    late = [each for each in cluster.queue if each[1] == FIRST]
+    cluster.send(FIRST_REPLICA, put(KEY, "a1"))
+    cluster.deliver(only=lambda sender, to: sender == FIRST_REPLICA)
+    late = [envelope for envelope in cluster.queue if envelope[1] == FIRST_REPLICA]
     assert len(late) == 2
-    cluster.stop(FIRST)
-    cluster.start(FIRST)
+    cluster.stop(FIRST_REPLICA)
+    cluster.start(FIRST_REPLICA)
     cluster.queue.clear()
-    number = cluster.send(FIRST, put(KEY, "b1"))
+    number = cluster.send(FIRST_REPLICA, put(KEY, "b1"))
     cluster.queue = late
     cluster.deliver()
     assert number not in cluster.replies
 
 
-def test_restart_counts_its_lives() -> None:
+def test_restart_increments_the_lifetime_number() -> None:
     cluster = Cluster()
     life = cluster.disks["n1"].get("meta", b"life")
     assert life is not None
@@ -167,7 +174,7 @@ def test_restart_counts_its_lives() -> None:
     assert cluster.disks["n1"].get("meta", b"life") == b"%d" % (int(life) + 1)
 
 
-def test_store_of_another_node_or_kind_is_refused() -> None:
+def test_store_of_another_node_or_versioning_scheme_is_refused() -> None:
     cluster = Cluster()
     disk, now = cluster.disks["n1"], cluster.instant("n1")
     stranger = DynamoCore(Membership("n2", FIVE), DynamoSettings(), Random(1))
@@ -178,7 +185,7 @@ def test_store_of_another_node_or_kind_is_refused() -> None:
         lww.start(now, disk)
 
 
-# Around.
+# Status, contents and messages.
 
 
 def test_contents_are_in_order_with_owners_and_without_values() -> None:
@@ -187,42 +194,46 @@ def test_contents_are_in_order_with_owners_and_without_values() -> None:
         cluster.write("n1", put(key, f"a{number}"))
     for node in FIVE:
         contents = list(cluster.cores[node].contents())
-        assert [each.key for each in contents] == sorted(each.key for each in contents)
-        for each in contents:
-            assert node in each.owners
-            assert len(each.owners) == 3
-            assert [version.value for version in each.versions] == [b""]
-    acorn = [each for each in cluster.cores[FIRST].contents() if each.key == KEY]
-    assert list(acorn[0].owners) == [FIRST, OTHER, THIRD]
+        assert [entry.key for entry in contents] == sorted(entry.key for entry in contents)
+        for entry in contents:
+            assert node in entry.owners
+            assert len(entry.owners) == 3
+            assert [version.value for version in entry.versions] == [b""]
+    acorn = [entry for entry in cluster.cores[FIRST_REPLICA].contents() if entry.key == KEY]
+    assert list(acorn[0].owners) == [FIRST_REPLICA, SECOND_REPLICA, THIRD_REPLICA]
 
 
-def test_status_tells_role_keys_and_counters() -> None:
+def test_status_reports_role_keys_and_counters() -> None:
     cluster = Cluster()
-    cluster.write(FIRST, put(KEY, "a1"))
-    status = cluster.cores[FIRST].status()
-    assert (status.node, status.backend, status.role) == (FIRST, "dynamo", event_pb2.ROLE_REPLICA)
+    cluster.write(FIRST_REPLICA, put(KEY, "a1"))
+    status = cluster.cores[FIRST_REPLICA].status()
+    assert (status.node, status.backend, status.role) == (
+        FIRST_REPLICA,
+        "dynamo",
+        event_pb2.ROLE_REPLICA,
+    )
     assert status.serving
     assert status.keys == 1
     assert status.counters["writes"] == 1
 
 
-def test_large_values_do_not_make_one_large_message() -> None:
+def test_large_values_are_split_across_messages() -> None:
     cluster = Cluster()
-    core = cluster.cores[FIRST]
+    core = cluster.cores[FIRST_REPLICA]
     for number in range(1, 6):
         body = put(KEY, f"a{number}")
         body.value = b"x" * 400_000
-        core.submit(cluster.instant(FIRST), 900 + number, request_of(body))
+        core.submit(cluster.instant(FIRST_REPLICA), 900 + number, request_of(body))
     sizes = [
         effect.message.ByteSize()
-        for effect in core.flush(cluster.instant(FIRST))
+        for effect in core.flush(cluster.instant(FIRST_REPLICA))
         if isinstance(effect, Send)
     ]
     assert len(sizes) == 10
     assert max(sizes) < 2**19
 
 
-def test_idle_node_beats_once_per_interval_to_each_peer() -> None:
+def test_idle_node_sends_one_heartbeat_per_interval_to_each_peer() -> None:
     cluster = Cluster(DynamoSettings(anti_entropy_ns=0))
     cluster.effects["n1"].clear()
     cluster.run(SECOND)

@@ -1,6 +1,6 @@
-"""What the Dynamo paper says (DeCandia et al., SOSP 2007), section by section, as far as built.
+"""The claims of the Dynamo paper (DeCandia et al., SOSP 2007) that are implemented, by section.
 
-"acorn" lives on n1, n2 and n3 of five nodes.
+"acorn" is stored on n1, n2 and n3 of five nodes.
 """
 
 from itertools import combinations
@@ -18,21 +18,21 @@ KEY = "acorn"
 REPLICAS = ("n1", "n2", "n3")
 
 
-def names(response: storage_pb2.GetResponse) -> list[str]:
+def write_names(response: storage_pb2.GetResponse) -> list[str]:
     return sorted(name_of(version) for version in response.versions)
 
 
-def talk(cluster: Cluster, among: tuple[str, ...]) -> None:
-    """Deliver what these replicas say to each other, and lose the rest."""
+def deliver_among(cluster: Cluster, among: tuple[str, ...]) -> None:
+    """Deliver the messages between these replicas, and drop the rest."""
     cluster.deliver(only=lambda sender, to: sender in among and to in among)
     cluster.queue.clear()
 
 
 def read_among(cluster: Cluster, *among: str) -> storage_pb2.GetResponse:
-    """Read at the first of these replicas, of which no other answers."""
+    """Read through the first of these replicas; no node outside of them answers."""
     before, cluster.queue = cluster.queue, []
     number = cluster.send(among[0], get(KEY))
-    talk(cluster, among)
+    deliver_among(cluster, among)
     cluster.queue = before
     response = cluster.replies[number]
     assert isinstance(response, storage_pb2.GetResponse), response
@@ -40,7 +40,7 @@ def read_among(cluster: Cluster, *among: str) -> storage_pb2.GetResponse:
 
 
 def test_section_2_3_always_writeable_while_w_replicas_are_alive() -> None:
-    """A write is accepted in any failure of N - W replicas, whichever they are."""
+    """A write succeeds whichever N - W replicas have failed."""
     for w in (1, 2, 3):
         for dead in combinations(REPLICAS, 3 - w):
             cluster = Cluster(DynamoSettings(r=1, w=w))
@@ -66,13 +66,13 @@ def test_section_4_4_figure_3() -> None:
     cluster.write("n2", put(KEY, "d3", context))
     cluster.write("n3", put(KEY, "d4", context))
     read = cluster.read("n5", KEY)
-    assert names(read) == ["d3", "d4"]
+    assert write_names(read) == ["d3", "d4"]
     cluster.write("n1", put(KEY, "d5", read.context))
-    assert names(cluster.read("n4", KEY, r=3)) == ["d5"]
+    assert write_names(cluster.read("n4", KEY, r=3)) == ["d5"]
 
 
 def test_section_4_4_add_to_cart_is_never_forgotten() -> None:
-    """Two carts that grew apart are both returned, and one write reconciles them."""
+    """Two divergent carts are both returned, and one write reconciles them."""
     cluster = Cluster()
     context = cluster.write("n1", put(KEY, "a1")).context
     cluster.isolate("n3")
@@ -81,34 +81,34 @@ def test_section_4_4_add_to_cart_is_never_forgotten() -> None:
     cluster.heal()
     cluster.run(600 * MS)
     read = cluster.read("n2", KEY, r=3)
-    assert names(read) == ["b1", "c1"]
+    assert write_names(read) == ["b1", "c1"]
     cluster.write("n2", put(KEY, "a2", read.context))
-    assert names(cluster.read("n3", KEY, r=3)) == ["a2"]
+    assert write_names(cluster.read("n3", KEY, r=3)) == ["a2"]
 
 
 @pytest.mark.parametrize(("r", "w"), [(1, 3), (2, 2), (3, 1), (3, 3)])
 def test_section_4_5_overlapping_quorums_see_the_last_write(r: int, w: int) -> None:
-    """Whichever W replicas have the write, and whichever R answer."""
+    """This holds for any W replicas that have the write and any R that answer."""
     for writers in combinations(REPLICAS, w):
         for readers in combinations(REPLICAS, r):
             cluster = Cluster(DynamoSettings(r=r, w=w))
             number = cluster.send(writers[0], put(KEY, "a1"))
-            talk(cluster, writers)
+            deliver_among(cluster, writers)
             assert isinstance(cluster.replies[number], storage_pb2.PutResponse)
-            assert names(read_among(cluster, *readers)) == ["a1"]
+            assert write_names(read_among(cluster, *readers)) == ["a1"]
 
 
 def test_section_4_5_without_overlap_reads_may_be_stale() -> None:
     cluster = Cluster(DynamoSettings(r=1, w=1))
     written = cluster.send("n1", put(KEY, "a1"))
     assert isinstance(cluster.replies[written], storage_pb2.PutResponse)
-    assert names(read_among(cluster, "n3")) == []
+    assert write_names(read_among(cluster, "n3")) == []
     cluster.deliver()
-    assert names(read_among(cluster, "n3")) == ["a1"]
+    assert write_names(read_among(cluster, "n3")) == ["a1"]
 
 
 def test_section_4_5_quorum_reads_are_not_linearizable() -> None:
-    """A write that failed is seen, unseen and seen again: with neither hints nor repair."""
+    """Without hints or repair, a failed write appears, disappears and appears again."""
     cluster = Cluster(DynamoSettings(hints=Hints.OFF))
     cluster.isolate("n1")
     number = cluster.send("n1", put(KEY, "a1"))
@@ -117,13 +117,14 @@ def test_section_4_5_quorum_reads_are_not_linearizable() -> None:
     cluster.heal()
     cluster.run(300 * MS)
     seen = [
-        names(read_among(cluster, *among)) for among in (("n1", "n2"), ("n2", "n3"), ("n1", "n3"))
+        write_names(read_among(cluster, *among))
+        for among in (("n1", "n2"), ("n2", "n3"), ("n1", "n3"))
     ]
     assert seen == [["a1"], [], ["a1"]]
 
 
 def test_section_4_8_3_failure_is_a_local_notion() -> None:
-    """n1 and n2 cannot reach each other; n3 trusts both. Nobody is told."""
+    """n1 and n2 suspect each other, while n3 trusts both. Suspicions do not spread."""
     cluster = Cluster()
     cluster.cut |= {("n1", "n2"), ("n2", "n1")}
     cluster.run(700 * MS)
@@ -144,10 +145,10 @@ def test_section_5_read_repair_happens_after_the_reply() -> None:
     assert cluster.held("n3", KEY) == ["a1"]
 
 
-def test_section_6_timestamp_based_reconciliation_keeps_one() -> None:
+def test_section_6_timestamp_based_reconciliation_keeps_one_version() -> None:
     """The application that chooses last write wins keeps the value with the largest timestamp."""
     cluster = Cluster(DynamoSettings(versions=Versions.LWW))
     cluster.write("n1", put(KEY, "a1"))
     cluster.run(10 * MS)
     cluster.write("n2", put(KEY, "b1"))
-    assert names(cluster.read("n3", KEY, r=3)) == ["b1"]
+    assert write_names(cluster.read("n3", KEY, r=3)) == ["b1"]

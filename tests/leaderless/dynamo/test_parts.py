@@ -1,7 +1,7 @@
-"""What one node sends another in parts ends whole, whatever comes late, twice or not at all.
+"""Chunked transfers complete despite late, duplicated and lost messages.
 
-A node that joins fetches its partitions, one that was away gets its hints, and one that has missed
-writes compares its trees. "n4" is the one who lacks everything, in each of the three.
+There are three kinds: a joining node fetches partitions, a returning node receives hints, and a
+stale node runs anti-entropy. In each of them, n4 starts without any data.
 """
 
 from collections.abc import Callable
@@ -16,19 +16,19 @@ from replication.client.command import replace as replace_member
 from replication.protocol import Effect, NodeId, Send
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, put
 
-Rule = Callable[[NodeId, NodeId], bool]
+LinkFilter = Callable[[NodeId, NodeId], bool]
 
 KEYS = [f"k{number}" for number in range(24)]
-VALUE = bytes(30_000)  # three make a part
+VALUE = bytes(30_000)  # three fill a chunk
 RATE = 400_000
 
 
-class Unruly(Cluster):
-    """Messages come in any order, and n4 gets many again when it has asked for something else."""
+class ReorderingCluster(Cluster):
+    """Shuffles messages, and redelivers old ones to n4 after it has asked for other data."""
 
-    def __init__(self, *given: object, **named: object) -> None:
+    def __init__(self, *args: object, **kwargs: object) -> None:
         self.rng, self.past = Random(7), list[tuple[NodeId, NodeId, Message]]()
-        super().__init__(*given, **named)  # type: ignore[arg-type]
+        super().__init__(*args, **kwargs)  # type: ignore[arg-type]
 
     def perform(self, node: NodeId, effects: list[Effect]) -> None:
         super().perform(node, effects)
@@ -36,7 +36,7 @@ class Unruly(Cluster):
             if isinstance(effect, Send) and effect.to == "n4" and effect.message.ByteSize() > 99:
                 self.past.append((node, "n4", effect.message))
 
-    def deliver(self, *, only: Rule = lambda one, other: True) -> None:
+    def deliver(self, *, only: LinkFilter = lambda one, other: True) -> None:
         self.queue += self.rng.choices(self.past, k=2) if self.past else []
         self.rng.shuffle(self.queue)
         super().deliver(only=only)
@@ -48,8 +48,8 @@ def write(cluster: Cluster, at: NodeId, number: int) -> None:
     cluster.write(at, body)
 
 
-def joins(kind: type[Cluster]) -> Cluster:
-    """Return a cluster where n4 replaces n3, which was lost. Of each key one copy is left."""
+def via_partition_transfer(kind: type[Cluster]) -> Cluster:
+    """Return a cluster where n4 replaces the lost n3, and each key has one remaining copy."""
     settings = DynamoSettings(
         hints=Hints.OFF, anti_entropy_ns=0, partitions=4, transfer_bytes_per_s=RATE
     )
@@ -64,7 +64,7 @@ def joins(kind: type[Cluster]) -> Cluster:
     return cluster
 
 
-def was_away(kind: type[Cluster], settings: DynamoSettings) -> Cluster:
+def cluster_after_n4_outage(kind: type[Cluster], settings: DynamoSettings) -> Cluster:
     cluster = kind(settings, ("n1", "n2", "n4"))
     cluster.stop("n4")
     cluster.run(SECOND)
@@ -74,63 +74,73 @@ def was_away(kind: type[Cluster], settings: DynamoSettings) -> Cluster:
     return cluster
 
 
-def gets_hints(kind: type[Cluster]) -> Cluster:
-    return was_away(kind, DynamoSettings(anti_entropy_ns=0, hint_bytes_per_s=RATE))
+def via_hinted_handoff(kind: type[Cluster]) -> Cluster:
+    return cluster_after_n4_outage(kind, DynamoSettings(anti_entropy_ns=0, hint_bytes_per_s=RATE))
 
 
-def compares(kind: type[Cluster]) -> Cluster:
+def via_anti_entropy(kind: type[Cluster]) -> Cluster:
     settings = DynamoSettings(
         hints=Hints.OFF, anti_entropy_ns=200 * MS, anti_entropy_bytes_per_s=RATE
     )
-    return was_away(kind, settings)
+    return cluster_after_n4_outage(kind, settings)
 
 
-def held(cluster: Cluster) -> int:
+def keys_on_n4(cluster: Cluster) -> int:
     return sum(bool(cluster.held("n4", key)) for key in KEYS)
 
 
-def in_the_middle(cluster: Cluster) -> None:
-    """Let the time pass until some parts have come."""
-    while not held(cluster):
+def run_until_partly_transferred(cluster: Cluster) -> None:
+    """Advance time until n4 has received some chunks, but not all."""
+    while not keys_on_n4(cluster):
         cluster.run(10 * MS)
-    assert held(cluster) < len(KEYS)
+    assert keys_on_n4(cluster) < len(KEYS)
 
 
-ways = pytest.mark.parametrize("begin", [joins, gets_hints, compares])
-Begin = Callable[[type[Cluster]], Cluster]
+transfer_kinds = pytest.mark.parametrize(
+    "begin", [via_partition_transfer, via_hinted_handoff, via_anti_entropy]
+)
+StartTransfer = Callable[[type[Cluster]], Cluster]
 
 
-@ways
+@transfer_kinds
 @pytest.mark.parametrize("restarted", [["n4"], ["n1", "n2"]], ids=["receiver", "senders"])
-def test_it_goes_on_after_a_restart_in_the_middle(begin: Begin, restarted: list[NodeId]) -> None:
+def test_transfer_resumes_after_a_restart(begin: StartTransfer, restarted: list[NodeId]) -> None:
     cluster = begin(Cluster)
-    in_the_middle(cluster)
+    run_until_partly_transferred(cluster)
     for node in restarted:
         cluster.stop(node)
         cluster.run(50 * MS)
         cluster.start(node)
     cluster.run(10 * SECOND)
-    assert held(cluster) == len(KEYS)
+    assert keys_on_n4(cluster) == len(KEYS)
 
 
 @pytest.mark.parametrize(
     ("begin", "wiped"),
-    [(joins, False), (joins, True), (gets_hints, False), (compares, False), (compares, True)],
+    [
+        (via_partition_transfer, False),
+        (via_partition_transfer, True),
+        (via_hinted_handoff, False),
+        (via_anti_entropy, False),
+        (via_anti_entropy, True),
+    ],
 )
-def test_parts_that_come_late_or_twice_do_not_stand_for_others(begin: Begin, wiped: bool) -> None:
-    """Nor do those that an earlier life was sent, whose disk is lost."""
-    cluster = begin(Unruly)
-    in_the_middle(cluster)
+def test_late_or_duplicate_chunks_are_not_taken_for_other_chunks(
+    begin: StartTransfer, wiped: bool
+) -> None:
+    """This includes chunks sent to an earlier process lifetime whose disk was wiped."""
+    cluster = begin(ReorderingCluster)
+    run_until_partly_transferred(cluster)
     cluster.stop("n4")
     if wiped:
         cluster.disks["n4"].spaces.clear()
     cluster.start("n4")
     cluster.run(10 * SECOND)
-    assert held(cluster) == len(KEYS)
+    assert keys_on_n4(cluster) == len(KEYS)
 
 
-def test_a_late_confirmation_does_not_stand_for_a_later_hint() -> None:
-    """The first hint expires under way, and the next write of the key is missed as well."""
+def test_late_acknowledgement_does_not_clear_a_later_hint() -> None:
+    """The first hint expires in flight, and n4 misses the next write of the key as well."""
     settings = DynamoSettings(
         anti_entropy_ns=0, hint_expiry_ns=2 * SECOND, write_timeout_ns=5 * SECOND
     )
@@ -143,9 +153,9 @@ def test_a_late_confirmation_does_not_stand_for_a_later_hint() -> None:
     cluster.effects["n1"].clear()
     cluster.run(400 * MS)
     [hint] = [
-        each.message
-        for each in cluster.effects["n1"]
-        if isinstance(each, Send) and each.message.batch.stores  # type: ignore[attr-defined]
+        effect.message
+        for effect in cluster.effects["n1"]
+        if isinstance(effect, Send) and effect.message.batch.stores  # type: ignore[attr-defined]
     ]
     cluster.isolate("n4")
     cluster.run(SECOND)

@@ -1,6 +1,6 @@
-"""Reads: digests and their cost, hedges, repair before the reply.
+"""Digest reads and their cost, hedged reads, and blocking read repair.
 
-"acorn" lives on n1, n2 and n3 of five nodes.
+"acorn" is stored on n1, n2 and n3 of five nodes.
 """
 
 from dataclasses import replace
@@ -15,17 +15,17 @@ from replication.v1 import storage_pb2
 from tests.support.harness.dynamo_cluster import MS, SECOND, Cluster, get, name_of, put
 
 KEY = "acorn"
-ALONE = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, retransmit_ns=0)
-BLOCKING = replace(ALONE, read_repair=ReadRepair.BLOCKING)
-DIGEST = replace(ALONE, read_fanout=Fanout.DIGEST)
+READ_REPAIR_ONLY = DynamoSettings(hints=Hints.OFF, anti_entropy_ns=0, retransmit_ns=0)
+BLOCKING = replace(READ_REPAIR_ONLY, read_repair=ReadRepair.BLOCKING)
+DIGEST = replace(READ_REPAIR_ONLY, read_fanout=Fanout.DIGEST)
 
 
-def names(response: storage_pb2.GetResponse) -> list[str]:
+def write_names(response: storage_pb2.GetResponse) -> list[str]:
     return sorted(name_of(version) for version in response.versions)
 
 
-def written_at(cluster: Cluster, *nodes: str, name: str = "b1") -> None:
-    """Let a write reach these replicas only, the first of which coordinates; its writer fails."""
+def write_only_to(cluster: Cluster, *nodes: str, name: str = "b1") -> None:
+    """Send a failing write that reaches only these replicas; the first one coordinates."""
     cluster.send(nodes[0], put(KEY, name, w=3))
     cluster.deliver(only=lambda sender, to: sender in nodes and to in nodes)
     cluster.queue.clear()
@@ -33,18 +33,18 @@ def written_at(cluster: Cluster, *nodes: str, name: str = "b1") -> None:
 
 
 def read_with(cluster: Cluster, coordinator: str, other: str) -> list[str]:
-    """Read with this quorum of two: nothing of the third arrives."""
+    """Read with this quorum of two; all messages of the third replica are dropped."""
     number = cluster.send(coordinator, get(KEY, r=2))
     quorum = (coordinator, other)
     cluster.deliver(only=lambda sender, to: sender in quorum and to in quorum)
     cluster.queue.clear()
     response = cluster.replies[number]
     assert isinstance(response, storage_pb2.GetResponse)
-    return names(response)
+    return write_names(response)
 
 
-def asked(cluster: Cluster) -> list[tuple[str, bool]]:
-    """Return who is about to be asked to tell what it holds, and whether a digest will do."""
+def queued_loads(cluster: Cluster) -> list[tuple[str, bool]]:
+    """Return the recipient of each queued read request, and whether it asks for a digest."""
     loads = []
     for _, to, message in cluster.queue:
         loads += [(to, load.digest) for load in batch_of(message).loads]
@@ -61,18 +61,18 @@ def test_digest_fanout_asks_r_replicas_only_and_for_a_digest() -> None:
     cluster.write("n1", put(KEY, "a1", w=3))
     for r, others in ((1, []), (2, [("n2", True)]), (3, [("n2", True), ("n3", True)])):
         number = cluster.send("n1", get(KEY, r=r))
-        assert asked(cluster) == others
+        assert queued_loads(cluster) == others
         cluster.deliver()
         response = cluster.replies[number]
         assert isinstance(response, storage_pb2.GetResponse)
-        assert names(response) == ["a1"]
+        assert write_names(response) == ["a1"]
         assert len(response.served.replicas) == r
 
 
 def test_digests_save_the_bytes_of_equal_copies() -> None:
     spent = {}
     for fanout in Fanout:
-        cluster = Cluster(replace(ALONE, read_fanout=fanout))
+        cluster = Cluster(replace(READ_REPAIR_ONLY, read_fanout=fanout))
         body = put(KEY, "a1", w=3)
         body.value = b"x" * 10_000
         cluster.write("n1", body)
@@ -86,27 +86,27 @@ def test_digests_save_the_bytes_of_equal_copies() -> None:
 def test_a_digest_that_differs_costs_a_second_round_and_is_counted() -> None:
     cluster = Cluster(DIGEST)
     cluster.write("n1", put(KEY, "a1", w=3))
-    written_at(cluster, "n2")
-    assert names(cluster.read("n1", KEY, r=2)) == ["a1", "b1"]
+    write_only_to(cluster, "n2")
+    assert write_names(cluster.read("n1", KEY, r=2)) == ["a1", "b1"]
     counters = cluster.counters("n1")
     assert (counters["digest_reads"], counters["digest_mismatches"]) == (1, 1)
     assert cluster.held("n1", KEY) == ["a1", "b1"]
-    assert cluster.held("n3", KEY) == ["a1"]  # it was not asked: that is the price
+    assert cluster.held("n3", KEY) == ["a1"]  # not asked, so not repaired
 
 
-def test_digest_fanout_asks_the_living_first() -> None:
+def test_digest_fanout_asks_live_replicas_first() -> None:
     cluster = Cluster(DIGEST)
     cluster.write("n1", put(KEY, "a1", w=3))
     cluster.stop("n2")
     cluster.run(700 * MS)
     cluster.send("n1", get(KEY))
-    assert asked(cluster) == [("n3", True)]
+    assert queued_loads(cluster) == [("n3", True)]
 
 
 def test_a_hedged_read_asks_one_more_replica_after_a_while() -> None:
     cluster = Cluster(replace(DIGEST, hedge_after_ns=30 * MS))
     cluster.write("n1", put(KEY, "a1", w=3))
-    cluster.stop("n2")  # and nobody has noticed
+    cluster.stop("n2")  # not suspected yet
     number = cluster.send("n1", get(KEY))
     cluster.run(20 * MS)
     assert number not in cluster.replies
@@ -125,7 +125,7 @@ def test_a_read_that_is_answered_in_time_is_not_hedged() -> None:
     assert cluster.counters("n1")["hedged_reads"] == 0
 
 
-def test_hedges_follow_the_percentile_of_the_reads_lately() -> None:
+def test_hedge_delay_follows_the_percentile_of_recent_reads() -> None:
     cluster = Cluster(replace(DIGEST, hedge_percentile=90.0))
     cluster.write("n1", put(KEY, "a1", w=3))
     slow = {7, 19, 23}
@@ -145,10 +145,10 @@ def test_hedges_follow_the_percentile_of_the_reads_lately() -> None:
 
 
 def test_blocking_repair_makes_quorum_reads_monotonic() -> None:
-    """A write that failed left one copy. Nobody sees it and then sees the older value again."""
+    """A failed write left one copy. No read returns the older value after one has returned it."""
     seen = {}
     for repair in (ReadRepair.OFF, ReadRepair.BLOCKING):
-        cluster = Cluster(replace(ALONE, read_repair=repair))
+        cluster = Cluster(replace(READ_REPAIR_ONLY, read_repair=repair))
         context = cluster.write("n1", put(KEY, "a1", w=3)).context
         cluster.send("n1", put(KEY, "b1", context))
         cluster.queue.clear()
@@ -162,7 +162,7 @@ def test_blocking_repair_makes_quorum_reads_monotonic() -> None:
 def test_blocking_repair_holds_the_reply_until_r_replicas_have_it() -> None:
     cluster = Cluster(BLOCKING)
     cluster.write("n1", put(KEY, "a1", w=3))
-    written_at(cluster, "n1")
+    write_only_to(cluster, "n1")
     number = cluster.send("n1", get(KEY))
     for expected in (False, True):
         assert number not in cluster.replies
@@ -173,10 +173,10 @@ def test_blocking_repair_holds_the_reply_until_r_replicas_have_it() -> None:
     assert cluster.held("n2", KEY) == ["a1", "b1"]
 
 
-def test_a_repair_that_is_not_confirmed_fails_the_read_in_time() -> None:
+def test_unacknowledged_blocking_repair_times_out_the_read() -> None:
     cluster = Cluster(BLOCKING)
     cluster.write("n1", put(KEY, "a1", w=3))
-    written_at(cluster, "n1")
+    write_only_to(cluster, "n1")
     number = cluster.send("n1", get(KEY))
     cluster.deliver(only=lambda sender, to: sender == "n1" and to == "n2")
     cluster.deliver(only=lambda sender, to: sender == "n2")
@@ -188,21 +188,21 @@ def test_a_repair_that_is_not_confirmed_fails_the_read_in_time() -> None:
 def test_level_one_repairs_nothing_before_it_replies() -> None:
     cluster = Cluster(BLOCKING)
     cluster.write("n1", put(KEY, "a1", w=3))
-    written_at(cluster, "n1")
+    write_only_to(cluster, "n1")
     number = cluster.send("n2", get(KEY, r=1))
     response = cluster.replies[number]
     assert isinstance(response, storage_pb2.GetResponse)
-    assert names(response) == ["a1"]
+    assert write_names(response) == ["a1"]
 
 
-def test_blocking_repair_reaches_who_stands_in() -> None:
+def test_blocking_repair_reaches_fallback_nodes() -> None:
     settings = replace(BLOCKING, quorum=Quorum.SLOPPY, hints=Hints.DURABLE, r=3, hint_bytes_per_s=0)
     cluster = Cluster(settings)
     context = cluster.write("n1", put(KEY, "a1", w=3)).context
     cluster.stop("n1")
     cluster.run(700 * MS)
     read = cluster.read("n2", KEY, r=3)
-    assert names(read) == ["a1"]
+    assert write_names(read) == ["a1"]
     assert {replica.node: replica.fallback for replica in read.served.replicas} == {
         "n2": False,
         "n3": False,
@@ -214,8 +214,8 @@ def test_blocking_repair_reaches_who_stands_in() -> None:
     assert cluster.held("n1", KEY) == ["a2"]
 
 
-def test_repairs_are_shed_when_too_many_are_under_way() -> None:
-    cluster = Cluster(replace(ALONE, repairs_max=1))
+def test_repairs_are_shed_when_too_many_are_in_flight() -> None:
+    cluster = Cluster(replace(READ_REPAIR_ONLY, repairs_max=1))
     ring = cluster.cores["n1"]._node.ring
     keys = [f"k{number}" for number in range(300)]
     keys = [key for key in keys if ring.preference(key) == ("n1", "n2", "n3")][:3]

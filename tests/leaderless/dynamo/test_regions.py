@@ -161,7 +161,7 @@ def test_random_scenarios_keep_the_level_and_draw_no_membership_changes() -> Non
         ('fault=[{kind="leave", target="n1", at="1s"}]', "not supported with per-region placement"),
     ],
 )
-def test_what_cannot_work_is_refused_with_its_cause(override: str, message: str) -> None:
+def test_invalid_configuration_is_refused_with_the_reason(override: str, message: str) -> None:
     with pytest.raises(ConfigError) as refusal:
         plan(override)
     assert message in " ".join(refusal.value.problems)

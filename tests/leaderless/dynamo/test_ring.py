@@ -1,4 +1,4 @@
-"""The ring: everybody computes the same preference lists, and the load is even."""
+"""Consistent hashing: all nodes compute the same preference lists, and the load is even."""
 
 import subprocess
 import sys
@@ -38,7 +38,7 @@ def test_order_of_members_does_not_matter() -> None:
     assert claim(FIVE, 64) == claim(reversed(FIVE), 64)
 
 
-def test_preference_list_goes_clockwise_and_skips_nodes_it_has() -> None:
+def test_preference_list_goes_clockwise_and_skips_duplicates() -> None:
     assert preference_list("abacb", 2, 3) == ("a", "c", "b")
     assert preference_list("abacb", 4, 3) == ("b", "a", "c")
     assert preference_list("aab", 0, 3) == ("a", "b")
@@ -46,16 +46,18 @@ def test_preference_list_goes_clockwise_and_skips_nodes_it_has() -> None:
 
 def test_replicas_are_spread_evenly() -> None:
     """With 64 partitions and N=3 on five nodes, no node holds 10 % more than its share."""
-    held = Counter(node for each in make_ring(FIVE, 64, 3).preferences for node in each)
-    assert max(held.values()) <= 1.1 * 64 * 3 / 5
+    partition_counts = Counter(
+        node for preference in make_ring(FIVE, 64, 3).preferences for node in preference
+    )
+    assert max(partition_counts.values()) <= 1.1 * 64 * 3 / 5
 
 
 def test_failed_nodes_load_falls_on_all_others() -> None:
     """Dynamo §4.2: evenly dispersed across the remaining nodes."""
     ring = make_ring(FIVE, 64, 3)
     for failed in FIVE:
-        heirs = {each[1] for each in ring.preferences if each[0] == failed}
-        assert heirs == set(FIVE) - {failed}
+        successors = {preference[1] for preference in ring.preferences if preference[0] == failed}
+        assert successors == set(FIVE) - {failed}
 
 
 def test_keys_spread_over_partitions() -> None:
@@ -73,16 +75,16 @@ def test_partitions_are_equal_ranges_in_ring_order() -> None:
     assert ring.preference("kiwi") == ring.preferences[ring.partition("kiwi")]
 
 
-def test_who_owns_a_key_or_is_to_own_it_does_not_stand_in_too() -> None:
+def test_current_and_next_owners_are_not_fallbacks() -> None:
     owners = claim(FIVE, 64)
     ring = ring_of(owners, 3, reclaim(owners, None, "n1"))
     for key in map(str, range(300)):
-        everybody = [*ring.owners(key), *ring.beyond(key)]
-        assert sorted(everybody) == sorted(FIVE)
+        all_nodes = [*ring.owners(key), *ring.beyond(key)]
+        assert sorted(all_nodes) == sorted(FIVE)
 
 
 def test_ring_is_the_same_in_every_process() -> None:
-    """Also with another PYTHONHASHSEED; the values are fixed, or old stores would be misread."""
+    """It is independent of PYTHONHASHSEED. Positions are pinned, or old stores would be misread."""
     assert position("kiwi") == 3_267_921_644_270_338_051
     program = (
         "from leaderless.dynamo.ring import make_ring;"

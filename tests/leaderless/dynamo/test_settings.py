@@ -1,4 +1,4 @@
-"""Settings: what is refused, what is promised, and how a scenario file spells them."""
+"""Dynamo settings: validation, the resulting guarantees, and their keys in scenario files."""
 
 from dataclasses import replace
 from typing import Any
@@ -26,12 +26,12 @@ DEFAULT = DynamoSettings()
 DIGEST = DynamoSettings(read_fanout=Fanout.DIGEST)
 
 
-def unchecked(**words: Any) -> DynamoSettings:
-    """Return settings as somebody makes them who does not parse a scenario file."""
-    return replace(DEFAULT, **words)
+def unchecked(**overrides: Any) -> DynamoSettings:
+    """Return settings built directly, without the validation of a scenario file."""
+    return replace(DEFAULT, **overrides)
 
 
-def test_defaults_fit_every_cluster_from_three_nodes() -> None:
+def test_defaults_are_valid_for_three_or_more_nodes() -> None:
     for members in (3, 5, 64):
         assert list(DEFAULT.problems(members)) == []
 
@@ -75,7 +75,7 @@ def test_each_problem_names_the_setting_and_its_value(
     assert found.startswith(problem)
 
 
-def test_all_problems_are_told_at_once() -> None:
+def test_all_problems_are_reported_at_once() -> None:
     assert len(list(replace(DEFAULT, r=9, w=9, partitions=1, siblings_max=0).problems(5))) == 4
 
 
@@ -89,7 +89,7 @@ def test_scenario_files_spell_durations_without_the_suffix() -> None:
     assert problems.lines() == ['x: hartbeat: unknown key; did you mean "heartbeat"?']
 
 
-def test_promise_says_what_the_numbers_give() -> None:
+def test_guarantee_sentence_reflects_the_settings() -> None:
     strict = backend.promises(DEFAULT, 3).sentence
     assert "R=2 + W=2 > N=3" in strict
     assert "may appear and then disappear" in strict
@@ -125,7 +125,7 @@ def test_promise_says_what_the_numbers_give() -> None:
         ({"resolve": Resolve.UNION}, True, True, True),
     ],
 )
-def test_only_what_the_settings_give_is_promised(
+def test_guarantee_flags_follow_from_the_settings(
     change: dict[str, Any], fresh: bool, durable: bool, keeps_siblings: bool
 ) -> None:
     promises = backend.promises(replace(DEFAULT, **change), 5)

@@ -1,7 +1,7 @@
-"""Seeds: crashes, cuts, pauses, a bad network and slow disks, judged by causal histories.
+"""Simulated crashes, partitions, pauses, lossy links and slow disks, checked by causal histories.
 
-``simulate(seed)`` repeats a failing seed. Each way of repair makes all replicas equal by itself,
-where it can; what one cannot do is shown too.
+``simulate(seed)`` reproduces a failing seed. Each repair mechanism alone makes the replicas
+converge; the tests also show its limits.
 """
 
 import re
@@ -18,28 +18,28 @@ from tests.support.oracles.causal_histories import Violation
 
 
 @pytest.mark.long
-def test_promises_hold_in_every_seed() -> None:
-    worlds = [simulate(seed) for seed in range(25)]
-    # The seeds have to be worth something: work done, conflicts met, repair needed.
-    assert sum(world.acknowledged for world in worlds) > 25 * 30
-    assert max(world.onlooker.judge.siblings_most for world in worlds) > 2
-    assert {world.settings.read_fanout for world in worlds} == set(Fanout)
-    assert {world.settings.versions for world in worlds} == set(Versions)
-    assert {world.settings.read_repair for world in worlds} == set(ReadRepair)
-    assert sum(world.synced for world in worlds) >= 5
-    assert sum(world.onlooker.retries for world in worlds) > 25
-    assert sum(len(world.onlooker.judge.refusals) for world in worlds) > 5
+def test_guarantees_hold_in_every_seed() -> None:
+    results = [simulate(seed) for seed in range(25)]
+    # The seeds must exercise the system: operations, conflicts and repairs.
+    assert sum(result.acknowledged for result in results) > 25 * 30
+    assert max(result.onlooker.judge.siblings_most for result in results) > 2
+    assert {result.settings.read_fanout for result in results} == set(Fanout)
+    assert {result.settings.versions for result in results} == set(Versions)
+    assert {result.settings.read_repair for result in results} == set(ReadRepair)
+    assert sum(result.synced for result in results) >= 5
+    assert sum(result.onlooker.retries for result in results) > 25
+    assert sum(len(result.onlooker.judge.refusals) for result in results) > 5
 
 
-def test_promises_hold_while_decoded_keys_are_forgotten(monkeypatch: pytest.MonkeyPatch) -> None:
-    """As in a store of more keys than are kept decoded: with one of two, each use forgets."""
+def test_guarantees_hold_while_decoded_keys_are_evicted(monkeypatch: pytest.MonkeyPatch) -> None:
+    """With two keys and a cache for one, every access evicts, as in a large store."""
     monkeypatch.setattr(replica, "DECODED_MAX", 1)
     for seed in range(500, 510):
         simulate(seed)
 
 
 @pytest.mark.parametrize(
-    ("core", "message", "first_seed"),  # that shows it, or a few before
+    ("core", "message", "first_seed"),  # a seed at or shortly before the first failure
     [
         ("acknowledges_after_one", "was acknowledged, only|was acknowledged, an older", 28),
         ("replicates_in_the_background", "was acknowledged, only|was acknowledged, an older", 0),
@@ -47,8 +47,8 @@ def test_promises_hold_while_decoded_keys_are_forgotten(monkeypatch: pytest.Monk
         ("replies_and_never_repairs", "differ in|was shown before", 0),
         ("reuses_dots", "names", 0),
         ("sends_before_it_persists", "before it was durable", 0),
-        ("context_covers_the_unread", "holds|covers|nobody has written|is not", 0),
-        ("keeps_one_of_two", "holds|nobody has written", 0),
+        ("context_covers_the_unread", "holds|covers|no client has written|is not", 0),
+        ("keeps_one_of_two", "holds|no client has written", 0),
     ],
 )
 def test_broken_core_is_caught(core: str, message: str, first_seed: int) -> None:
@@ -58,62 +58,62 @@ def test_broken_core_is_caught(core: str, message: str, first_seed: int) -> None
         except Violation as violation:
             if re.search(message, str(violation)):
                 return
-    pytest.fail("nobody has noticed")
+    pytest.fail("no seed exposed the bug")
 
 
 SEEDS = range(12)
-OFF: dict[str, Any] = {
+NO_REPAIR: dict[str, Any] = {
     "hints": ["off"],
     "read_repair": ["off"],
     "anti_entropy": ["0s"],
     "purge": ["never"],
 }
-# A crash forgets for whom a write under way was to leave a hint.
-UNCRASHED = {"fault_kinds": ["pause", "partition", "one-way"]}
-HINTS = {**OFF, "hints": ["durable"]}
-TOO_SHORT = {**HINTS, "hint_window": ["100ms"]}  # by then no more are taken for a node
-ALONE: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
-    "hints": (UNCRASHED, HINTS),
-    "reads": ({}, {**OFF, "read_repair": ["async", "blocking"]}),
-    "trees": ({}, {**OFF, "anti_entropy": ["100ms"]}),
-    "nothing": ({}, OFF),
-    "short hints": (UNCRASHED, TOO_SHORT),
-    "short hints and trees": (UNCRASHED, {**TOO_SHORT, "anti_entropy": ["100ms"]}),
+# A crash loses the pending writes, and with them the hints that they would have stored.
+NO_CRASHES = {"fault_kinds": ["pause", "partition", "one-way"]}
+HINTS = {**NO_REPAIR, "hints": ["durable"]}
+SHORT_HINT_WINDOW = {**HINTS, "hint_window": ["100ms"]}  # no new hints for a node after this
+REPAIR_CONFIGURATIONS: dict[str, tuple[dict[str, Any], dict[str, Any]]] = {
+    "hints": (NO_CRASHES, HINTS),
+    "reads": ({}, {**NO_REPAIR, "read_repair": ["async", "blocking"]}),
+    "trees": ({}, {**NO_REPAIR, "anti_entropy": ["100ms"]}),
+    "nothing": ({}, NO_REPAIR),
+    "short hints": (NO_CRASHES, SHORT_HINT_WINDOW),
+    "short hints and trees": (NO_CRASHES, {**SHORT_HINT_WINDOW, "anti_entropy": ["100ms"]}),
 }
 
 
 @cache
-def after(alone: str, seed: int) -> World:
-    """Return what became of a seed in which replicas are repaired in one way; to be looked at."""
-    limits, settings = ALONE[alone]
+def simulate_with_repair(alone: str, seed: int) -> World:
+    """Return the result of a seed with one repair configuration. It is cached: do not modify it."""
+    limits, settings = REPAIR_CONFIGURATIONS[alone]
     return simulate(seed, limits=limits, **settings)
 
 
 @pytest.mark.long
 @pytest.mark.parametrize("alone", ["hints", "reads", "trees"])
-def test_one_way_of_repair_is_enough(alone: str) -> None:
-    differed = [after(alone, seed).differed for seed in SEEDS]
+def test_each_repair_mechanism_alone_converges(alone: str) -> None:
+    differed = [simulate_with_repair(alone, seed).differed for seed in SEEDS]
     assert [at_the_end for *_, at_the_end in differed] == [[]] * len(SEEDS)
     # There was something to repair in many of them.
     assert sum(bool(healed) for healed, *_ in differed) > len(SEEDS) // 4
 
 
 @pytest.mark.long
-def test_without_any_the_replicas_stay_apart() -> None:
-    apart = [after("nothing", seed).differed for seed in SEEDS]
-    assert sum(bool(at_the_end) for *_, at_the_end in apart) > len(SEEDS) // 4
-    assert all(set(at_the_end) <= set(healed) for healed, _, at_the_end in apart)
+def test_replicas_stay_divergent_without_repair() -> None:
+    divergent = [simulate_with_repair("nothing", seed).differed for seed in SEEDS]
+    assert sum(bool(at_the_end) for *_, at_the_end in divergent) > len(SEEDS) // 4
+    assert all(set(at_the_end) <= set(healed) for healed, _, at_the_end in divergent)
 
 
 @pytest.mark.long
-def test_what_no_hint_was_taken_for_is_not_brought_by_hints_but_by_trees() -> None:
-    behind = [seed for seed in SEEDS if after("short hints", seed).differed[-1]]
+def test_anti_entropy_repairs_writes_beyond_the_hint_window() -> None:
+    behind = [seed for seed in SEEDS if simulate_with_repair("short hints", seed).differed[-1]]
     assert len(behind) > len(SEEDS) // 10
     for seed in behind:
-        assert after("short hints and trees", seed).differed[-1] == []
+        assert simulate_with_repair("short hints and trees", seed).differed[-1] == []
 
 
 @pytest.mark.long
-def test_what_nobody_reads_is_not_repaired_by_reads() -> None:
-    unread = [after("reads", seed).differed[1] for seed in SEEDS]
+def test_read_repair_does_not_repair_unread_keys() -> None:
+    unread = [simulate_with_repair("reads", seed).differed[1] for seed in SEEDS]
     assert sum(map(bool, unread)) > len(SEEDS) // 10

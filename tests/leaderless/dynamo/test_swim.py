@@ -1,4 +1,4 @@
-"""Failure detection that the nodes do together, and gossip, on a small network of their own."""
+"""SWIM gossip and failure detection on a small simulated network, and the phi accrual detector."""
 
 import itertools
 from math import log
@@ -39,43 +39,43 @@ def test_suspicion_times_out_as_in_memberlist(
     assert timeout_ns / SECOND == pytest.approx(seconds, abs=0.01)
 
 
-def test_gossip_is_sent_on_four_times_the_logarithm() -> None:
-    assert [retransmissions(each) for each in (3, 9, 10, 99, 100)] == [4, 4, 8, 8, 12]
+def test_gossip_is_repeated_four_times_log_n() -> None:
+    assert [retransmissions(members) for members in (3, 9, 10, 99, 100)] == [4, 4, 8, 8, 12]
 
 
 # Gossip.
 
 
-def let_it_speak(network: SwimNetwork, name: str) -> None:
-    """Let a node hear that it is suspected: it says that it lives."""
+def trigger_refutation(network: SwimNetwork, name: str) -> None:
+    """Notify a node that it is suspected, so that it gossips a refutation."""
     suspicion = dynamo_pb2.MemberUpdate(node=name, state=SUSPECT, by="n1")
     network.nodes[name].receive(network.now_ns, "n1", dynamo_pb2.Gossip(updates=[suspicion]))
 
 
-def test_news_reaches_all_without_a_full_exchange() -> None:
+def test_update_reaches_all_nodes_without_push_pull() -> None:
     network = SwimNetwork(20, config=DynamoSettings(push_pull_ns=1000 * SECOND))
-    let_it_speak(network, "n7")
+    trigger_refutation(network, "n7")
     network.run(500 * MS)
-    assert {(who, *what) for _, who, *what in network.learned} == {
+    assert {(observer, *what) for _, observer, *what in network.learned} == {
         (name, "n7", 1) for name in network.nodes
     }
     before = network.sent
     network.run(SECOND)
-    # Only probes and their answers are left: the news is old.
+    # The update is no longer gossiped: only probes and acks remain.
     assert network.sent - before < 20 * 2 * 6
 
 
-def test_news_can_ride_on_probes_alone() -> None:
+def test_updates_spread_by_piggybacking_alone() -> None:
     """SWIM §4.1: with ``gossip_ns = 0`` no message is sent for the sake of gossip."""
     config = DynamoSettings(push_pull_ns=1000 * SECOND, gossip_ns=0)
     network = SwimNetwork(20, config=config)
-    let_it_speak(network, "n7")
+    trigger_refutation(network, "n7")
     network.run(3 * SECOND)
-    assert {who for _, who, *_ in network.learned} == set(network.nodes)
+    assert {observer for _, observer, *_ in network.learned} == set(network.nodes)
     assert network.sent <= 20 * 2 * 16
 
 
-def test_of_very_many_nodes_a_few_are_greeted() -> None:
+def test_node_of_a_large_cluster_announces_itself_to_a_few_peers() -> None:
     for count, greeted in ((51, 50), (52, 3)):
         names = [f"n{number}" for number in range(2, count + 1)]
         swim = Swim("n1", names, DynamoSettings(), Random(1), 0, itertools.count(1))
@@ -83,21 +83,21 @@ def test_of_very_many_nodes_a_few_are_greeted() -> None:
         assert len({peer for peer, _ in swim.sends}) == greeted
 
 
-# Death.
+# Failure detection.
 
 
 @pytest.mark.parametrize("count", [3, 5, 20])
-def test_dead_node_is_buried_by_all_and_nobody_else_is(count: int) -> None:
+def test_all_nodes_declare_only_the_stopped_node_dead(count: int) -> None:
     network = SwimNetwork(count)
     network.run(SECOND)
     network.stopped.add("n2")
     network.run(8 * SECOND)
     assert network.believed("n2", DEAD)
-    assert {each.node for _, _, each in network.told} == {"n2"}
+    assert {transition.node for _, _, transition in network.told} == {"n2"}
 
 
-def test_confirmations_make_death_certain_sooner() -> None:
-    """Alone a suspicion waits six times as long as one that others share."""
+def test_confirmations_shorten_the_suspicion_timeout() -> None:
+    """An unconfirmed suspicion lasts six times as long as a fully confirmed one."""
     times = []
     for multiplier in (1, 0):
         network = SwimNetwork(5, seed=3)
@@ -110,8 +110,8 @@ def test_confirmations_make_death_certain_sooner() -> None:
         times.append(
             next(
                 at
-                for at, who, each in network.told
-                if each.node == "n2" and each.state == DEAD and who == "n1"
+                for at, observer, transition in network.told
+                if transition.node == "n2" and transition.state == DEAD and observer == "n1"
             )
         )
     assert times[0] * 2 < times[1]
@@ -128,7 +128,7 @@ def test_node_that_comes_back_is_alive_again() -> None:
     assert network.nodes["n2"].incarnation > 0
 
 
-def test_halves_that_buried_each_other_meet_again() -> None:
+def test_halves_that_declared_each_other_dead_rejoin() -> None:
     network = SwimNetwork(6)
     halves = ("n1", "n2", "n3"), ("n4", "n5", "n6")
     network.cut = {frozenset((one, other)) for one in halves[0] for other in halves[1]}
@@ -142,16 +142,18 @@ def test_halves_that_buried_each_other_meet_again() -> None:
 # False suspicion.
 
 
-def test_indirect_probes_spare_a_node_behind_one_bad_link() -> None:
+def test_indirect_probes_prevent_suspicion_behind_one_bad_link() -> None:
     for probes, spared in ((3, True), (0, False)):
         network = SwimNetwork(5, config=DynamoSettings(indirect_probes=probes))
         network.cut = {frozenset(("n1", "n2"))}
         network.run(20 * SECOND)
-        suspicions = [each for _, _, each in network.told if each.state == SUSPECT]
+        suspicions = [
+            transition for _, _, transition in network.told if transition.state == SUSPECT
+        ]
         assert (not suspicions) == spared
 
 
-def test_suspicion_is_refuted_in_time_and_told() -> None:
+def test_suspicion_is_refuted_in_time_and_reported() -> None:
     network = SwimNetwork(5, seed=2)
     network.run(SECOND)
     network.paused.add("n2")
@@ -163,9 +165,9 @@ def test_suspicion_is_refuted_in_time_and_told() -> None:
     assert network.believed("n2", ALIVE)
 
 
-def test_node_with_a_bad_network_doubts_itself_first() -> None:
-    """Lifeguard: whoever does not hear the others becomes patient with them."""
-    accused, buried = {}, {}
+def test_local_health_reduces_false_suspicions_by_a_lossy_node() -> None:
+    """Lifeguard: a node that misses replies extends its own timeouts."""
+    accused, declared_dead = {}, {}
     for health in (7, 0):
         networks = [
             SwimNetwork(8, seed, DynamoSettings(local_health=health > 0)) for seed in range(3)
@@ -173,14 +175,18 @@ def test_node_with_a_bad_network_doubts_itself_first() -> None:
         for network in networks:
             network.loss["n1"] = 0.5
             network.run(20 * SECOND)
-        told = [each for network in networks for _, _, each in network.told]
-        accused[health] = sum(each.state == SUSPECT and each.by == "n1" for each in told)
-        buried[health] = sum(each.state == DEAD and each.node != "n1" for each in told)
+        transitions = [transition for network in networks for _, _, transition in network.told]
+        accused[health] = sum(
+            transition.state == SUSPECT and transition.by == "n1" for transition in transitions
+        )
+        declared_dead[health] = sum(
+            transition.state == DEAD and transition.node != "n1" for transition in transitions
+        )
     assert accused[7] < accused[0] / 2
-    assert buried[7] == 0 < buried[0]
+    assert declared_dead[7] == 0 < declared_dead[0]
 
 
-def test_own_pause_is_nobody_elses_death() -> None:
+def test_local_pause_does_not_cause_suspicions() -> None:
     swim = Swim("n1", ["n2", "n3"], DynamoSettings(), Random(1), 0, itertools.count(1))
     for now_ms in range(0, 400, 10):
         swim.tick(now_ms * MS)
@@ -196,7 +202,7 @@ def test_own_pause_is_nobody_elses_death() -> None:
 # Phi.
 
 
-def test_phi_suspects_after_so_many_mean_gaps() -> None:
+def test_phi_suspects_after_the_expected_number_of_mean_gaps() -> None:
     detector = PhiDetector(["n2"], 100 * MS, 8.0, 0)
     now_ns = 0
     for _ in range(2000):
@@ -213,7 +219,7 @@ def test_phi_suspects_after_so_many_mean_gaps() -> None:
     assert detector.heard("n2", now_ns)
 
 
-def test_phi_is_not_made_impatient_by_load_nor_patient_by_an_outage() -> None:
+def test_phi_timeout_is_unaffected_by_load_and_outages() -> None:
     detector = PhiDetector(["n2"], 100 * MS, 8.0, 0)
     now_ns = 0
     for step in range(20_000):
@@ -226,14 +232,14 @@ def test_phi_is_not_made_impatient_by_load_nor_patient_by_an_outage() -> None:
 
 
 @pytest.mark.parametrize("kind", [Detection.PHI, Detection.SWIM])
-def test_cluster_notices_death_and_return(kind: Detection) -> None:
+def test_cluster_detects_failure_and_recovery(kind: Detection) -> None:
     cluster = Cluster(DynamoSettings(detector=kind, anti_entropy_ns=0, push_pull_ns=SECOND))
     cluster.run(SECOND)
     cluster.stop("n2")
     cluster.run(8 * SECOND)
     for node in ("n1", "n3", "n4", "n5"):
         alive = {peer.node: peer.alive for peer in cluster.cores[node].status().peers}
-        assert [peer for peer, each in alive.items() if not each] == ["n2"]
+        assert [peer for peer, is_alive in alive.items() if not is_alive] == ["n2"]
     assert cluster.told("peer_suspected")
     cluster.start("n2")
     cluster.run(5 * SECOND)
@@ -243,7 +249,7 @@ def test_cluster_notices_death_and_return(kind: Detection) -> None:
     cluster.write("n4", put("acorn", "a1", w=3))
 
 
-def test_false_suspicion_is_counted_and_told() -> None:
+def test_false_suspicion_is_counted_and_reported() -> None:
     cluster = Cluster(DynamoSettings(detector=Detection.SWIM, anti_entropy_ns=0))
     cluster.run(SECOND)
     cluster.isolate("n2")
@@ -253,12 +259,12 @@ def test_false_suspicion_is_counted_and_told() -> None:
     assert cluster.told("suspicion_raised")
     (refuted, *_) = cluster.told("suspicion_refuted")
     assert refuted.suspicion_refuted.same_life
-    assert "n2" in {each.incarnation_learned.peer for each in cluster.told("incarnation_learned")}
+    assert "n2" in {event.incarnation_learned.peer for event in cluster.told("incarnation_learned")}
     assert sum(cluster.counters(node)["false_suspicions"] for node in cluster.members) > 0
 
 
-def among_very_many() -> tuple[Cluster, str]:
-    """Return a cluster that has just started, and a key whose replicas n1 has not heard of."""
+def large_new_cluster() -> tuple[Cluster, str]:
+    """Return a cluster that has just started, and a key whose replicas n1 has not contacted."""
     settings = DynamoSettings(detector=Detection.SWIM, gossip_ns=0, anti_entropy_ns=0)
     cluster = Cluster(settings, [f"n{number}" for number in range(1, 61)])
     node = cluster.cores["n1"]._node
@@ -267,16 +273,16 @@ def among_very_many() -> tuple[Cluster, str]:
     return cluster, next(key for key in keys if not known & {*node.ring.preference(key)})
 
 
-def test_node_among_very_many_serves_before_it_has_heard_of_the_replicas() -> None:
-    """It greets a few at the start, and those that it needs when it needs them."""
-    cluster, key = among_very_many()
+def test_node_of_a_large_cluster_serves_before_contacting_the_replicas() -> None:
+    """It contacts a few peers at startup, and the others on demand."""
+    cluster, key = large_new_cluster()
     cluster.write("n1", put(key, "a1", w=3))
     assert cluster.now_ns == 0
     assert cluster.counters("n1")["forwarded"] == 1
 
 
-def test_node_among_very_many_gives_up_replicas_that_do_not_speak() -> None:
-    cluster, key = among_very_many()
+def test_node_of_a_large_cluster_times_out_on_silent_replicas() -> None:
+    cluster, key = large_new_cluster()
     node = cluster.cores["n1"]._node
     for replica in node.ring.preference(key):
         cluster.stop(replica)

@@ -1,6 +1,6 @@
-"""Counters and sets that replicas merge: what concurrency, retries and lost nodes make of them.
+"""CRDT counters and sets under concurrent updates, retries and node failures.
 
-"acorn" lives on n1, n2 and n3 of five nodes.
+"acorn" is stored on n1, n2 and n3 of five nodes.
 """
 
 from dataclasses import dataclass, field
@@ -34,7 +34,7 @@ from tests.support.harness.dynamo_cluster import SECOND, Cluster, delete, put
 
 KEY = "acorn"
 ACTORS = ("n1", "n2", "n3")
-QUIET = DynamoSettings(anti_entropy_ns=0)  # nothing is repaired but by reads
+NO_ANTI_ENTROPY = DynamoSettings(anti_entropy_ns=0)  # only reads repair replicas
 
 
 def update(
@@ -53,8 +53,8 @@ def add(element: str, name: str, w: int = 0) -> storage_pb2.PutRequest:
     return update(counters_and_sets.ADD, element, name, w=w)
 
 
-def value(cluster: Cluster, node: str = "n3", r: int = 3) -> str:
-    """Return what a read shows; an update leaves one version."""
+def read_value(cluster: Cluster, node: str = "n3", r: int = 3) -> str:
+    """Return the value that a read returns; a counter or set is a single version."""
     versions = cluster.read(node, KEY, r=r).versions
     live = [version.value.decode() for version in versions if not version.tombstone]
     assert len(versions) <= 1
@@ -66,31 +66,31 @@ def value(cluster: Cluster, node: str = "n3", r: int = 3) -> str:
 
 @dataclass
 class Replicas:
-    """Three replicas and their updates, without messages; and what is to come of them."""
+    """Three replicas without messaging, and a model of their expected state."""
 
-    held: dict[str, Siblings] = field(default_factory=lambda: dict.fromkeys(ACTORS, EMPTY))
+    states: dict[str, Siblings] = field(default_factory=lambda: dict.fromkeys(ACTORS, EMPTY))
     counted: dict[int, int] = field(default_factory=dict)  # by number of the write
     tags: dict[int, str] = field(default_factory=dict)  # of additions: their element
-    knows: dict[str, set[int]] = field(default_factory=lambda: {each: set() for each in ACTORS})
-    removed: dict[str, set[int]] = field(default_factory=lambda: {each: set() for each in ACTORS})
+    knows: dict[str, set[int]] = field(default_factory=lambda: {actor: set() for actor in ACTORS})
+    removed: dict[str, set[int]] = field(default_factory=lambda: {actor: set() for actor in ACTORS})
 
     def apply(
         self, actor: str, body: storage_pb2.PutRequest, context: VersionVector | None = None
     ) -> VersionVector:
-        """Apply an update; return what its writer has seen then, who has read all if not told."""
-        held = self.held[actor]
-        context = held.vector if context is None else context
-        version = counters_and_sets.recognised(held, body, actor)
+        """Apply an update; return the client's new context. By default it has read everything."""
+        stored = self.states[actor]
+        context = stored.vector if context is None else context
+        version = counters_and_sets.recognised(stored, body, actor)
         if version is None:
             version = Version(
-                value=counters_and_sets.value_of(held, body, actor),
+                value=counters_and_sets.value_of(stored, body, actor),
                 tombstone=body.update == counters_and_sets.REMOVE,
                 write_id=body.write_id,
-                dot=storage_pb2.Dot(actor=actor, counter=held.vector.top(actor) + 1),
+                dot=storage_pb2.Dot(actor=actor, counter=stored.vector.top(actor) + 1),
                 update=body.update,
             )
-        write = counters_and_sets.write_of(held, version, body.value, context)
-        self.held[actor] = DottedVersions().merge(held, decode(encode(write)))
+        write = counters_and_sets.write_of(stored, version, body.value, context)
+        self.states[actor] = DottedVersions().merge(stored, decode(encode(write)))
         return context.with_dot(version.dot.actor, version.dot.counter)
 
     def perform(self, number: int, step: tuple[str, str, str, int]) -> None:
@@ -109,7 +109,7 @@ class Replicas:
             self.removed[actor] |= mine
             self.apply(actor, update(counters_and_sets.REMOVE, element, f"x{number}"))
         else:
-            self.held[other] = DottedVersions().merge(self.held[other], self.held[actor])
+            self.states[other] = DottedVersions().merge(self.states[other], self.states[actor])
             self.knows[other] |= self.knows[actor]
             self.removed[other] |= self.removed[actor]
 
@@ -120,7 +120,9 @@ class Replicas:
 
 def elements_of(siblings: Siblings) -> list[str]:
     sets = [
-        each for each in counters_and_sets.shown(siblings) if each.update == counters_and_sets.ADD
+        version
+        for version in counters_and_sets.shown(siblings)
+        if version.update == counters_and_sets.ADD
     ]
     return sets[0].value.decode().split(",") if sets else []
 
@@ -137,16 +139,16 @@ steps = st.lists(
 
 
 @given(steps)
-def test_replicas_that_saw_the_same_updates_are_equal_and_right(
+def test_replicas_with_the_same_updates_converge_to_the_model(
     drawn: list[tuple[str, str, str, int]],
 ) -> None:
     replicas = Replicas()
     for number, step in enumerate(drawn, 1):
         replicas.perform(number, step)
     for actor in ACTORS:
-        assert elements_of(replicas.held[actor]) == replicas.expected(actor)
+        assert elements_of(replicas.states[actor]) == replicas.expected(actor)
     merge = DottedVersions().merge
-    states = list(replicas.held.values())
+    states = list(replicas.states.values())
     merged = [reduce(merge, order) for order in permutations(states)]
     assert len({encode(state) for state in merged}) == 1, "commutative"
     one, two, three = states
@@ -169,90 +171,92 @@ def test_replicas_that_saw_the_same_updates_are_equal_and_right(
         max_size=25,
     )
 )
-def test_a_removal_takes_the_additions_that_its_client_has_read_or_made(
+def test_removal_covers_exactly_the_additions_its_client_has_read_or_made(
     drawn: list[tuple[str, str, str, str, str]],
 ) -> None:
-    """And no others, whatever its replica knows of (Shapiro et al., §3.3.5)."""
+    """Other additions stay, even if the replica knows them (Shapiro et al., §3.3.5)."""
     replicas = Replicas()
     contexts = dict.fromkeys("xyz", NOTHING)
     seen: dict[str, set[int]] = {client: set() for client in "xyz"}
     for number, (what, client, actor, other, element) in enumerate(drawn, 1):
-        held, context = replicas.held[actor], contexts[client]
+        stored, context = replicas.states[actor], contexts[client]
         if what == "read":
-            contexts[client] = context.join(held.vector)
+            contexts[client] = context.join(stored.vector)
             seen[client] |= replicas.knows[actor]
         elif what == "add":
             replicas.tags[number] = element
             replicas.knows[actor].add(number)
             seen[client].add(number)
             contexts[client] = replicas.apply(actor, add(element, f"{client}{number}"), context)
-        elif what == "remove" and held.vector.includes(context):
+        elif what == "remove" and stored.vector.includes(context):
             mine = {tag for tag in seen[client] if replicas.tags[tag] == element}
             replicas.removed[actor] |= mine
             body = update(counters_and_sets.REMOVE, element, f"{client}{number}")
             contexts[client] = replicas.apply(actor, body, context)
         elif what == "merge":
             replicas.perform(number, ("merge", actor, other, 0))
-        assert elements_of(replicas.held[actor]) == replicas.expected(actor)
+        assert elements_of(replicas.states[actor]) == replicas.expected(actor)
 
 
-def test_an_element_that_one_client_adds_again_and_again_is_kept_once() -> None:
-    """Its client knows what it has added, also if it never reads."""
+def test_element_added_repeatedly_by_one_client_is_stored_once() -> None:
+    """A client has seen its own additions, even if it never reads."""
     replicas = Replicas()
     for number in range(1, 100):
         replicas.apply("n1", add("milk", f"x{number}"), NOTHING)
-    assert len(replicas.held["n1"].versions) == 1
+    assert len(replicas.states["n1"].versions) == 1
 
 
 @given(st.lists(st.tuples(st.sampled_from(ACTORS), st.integers(1, 20), st.booleans())))
-def test_an_increment_that_is_sent_again_and_again_counts_once(
+def test_retried_increment_counts_once(
     attempts: list[tuple[str, int, bool]],
 ) -> None:
-    """To any coordinator, whether or not it has heard of the attempts before."""
+    """This holds at any coordinator, whether or not it has seen the earlier attempts."""
     replicas = Replicas()
     for number, (actor, write, heard) in enumerate(attempts, 1):
         if heard:
             for other in ACTORS:
                 replicas.perform(number, ("merge", other, actor, 0))
         replicas.apply(actor, increment(f"x{write}", write))
-    merged = reduce(DottedVersions().merge, replicas.held.values())
+    merged = reduce(DottedVersions().merge, replicas.states.values())
     assert counters_and_sets.total(merged) == sum({write for _, write, _ in attempts})
 
 
-def test_a_counter_stays_small_and_forgets_no_increment() -> None:
-    """The write ids of the latest are kept, the sum of all."""
+def test_counter_stays_small_and_loses_no_increment() -> None:
+    """It keeps the sum of all increments, but the write ids of only the latest."""
     replicas = Replicas()
     for number in range(1, 200):
         replicas.apply("n1", increment(f"x{number}", number))
         replicas.apply("n2", increment(f"y{number}", number))
-    merged = reduce(DottedVersions().merge, replicas.held.values())
+    merged = reduce(DottedVersions().merge, replicas.states.values())
     assert counters_and_sets.total(merged) == 2 * sum(range(1, 200))
     assert len(merged.versions) == 2
     assert not merged.vector.holes
     assert len(encode(merged)) < 2 * counters_and_sets.LATEST_MAX * 20
-    before = replicas.held["n1"]
+    before = replicas.states["n1"]
     replicas.apply("n1", increment(f"x{200 - counters_and_sets.LATEST_MAX}"))
-    assert replicas.held["n1"].same(before), "the oldest that is listed is known again"
+    assert replicas.states["n1"].same(before), (
+        "a retry of the oldest listed increment is recognised"
+    )
 
 
 # In a cluster.
 
 
 def test_a_counter_counts_on_both_sides_of_a_partition() -> None:
-    cluster = Cluster(QUIET)
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.isolate("n1")
     for number in range(1, 6):
         cluster.write("n1", increment(f"a{number}", w=1))
         cluster.write("n2", increment(f"b{number}", 10))
-    assert value(cluster, "n1", r=1) == "5"
+    assert read_value(cluster, "n1", r=1) == "5"
     cluster.heal()
     cluster.run(SECOND)
-    assert value(cluster) == "55"
-    assert not cluster.told("siblings_created"), "nobody has to resolve anything"
+    assert read_value(cluster) == "55"
+    assert not cluster.told("siblings_created"), "counters need no conflict resolution"
 
 
-def test_of_an_addition_and_a_removal_at_the_same_time_the_addition_wins() -> None:
-    cluster = Cluster(QUIET)
+def test_addition_wins_over_a_concurrent_removal() -> None:
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.write("n1", add("milk", "a1", w=3))
     cluster.write("n1", add("eggs", "a2", w=3))
     context = cluster.read("n2", KEY).context
@@ -260,49 +264,49 @@ def test_of_an_addition_and_a_removal_at_the_same_time_the_addition_wins() -> No
     cluster.write("n1", add("milk", "a3", w=1))
     cluster.write("n2", update(counters_and_sets.REMOVE, "milk", "b1", context))
     cluster.write("n2", update(counters_and_sets.REMOVE, "eggs", "b2", context))
-    assert value(cluster, "n2", r=2) == ""
+    assert read_value(cluster, "n2", r=2) == ""
     cluster.heal()
     cluster.run(SECOND)
-    assert value(cluster) == "milk", "b1 had not read a3"
+    assert read_value(cluster) == "milk", "b1 had not read a3"
 
 
-def test_a_removal_takes_what_its_writer_has_read_and_nothing_else() -> None:
-    cluster = Cluster(QUIET)
+def test_removal_covers_only_what_its_client_has_read() -> None:
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.write("n1", add("milk", "a1"))
     cluster.write("n1", update(counters_and_sets.REMOVE, "milk", "b1"))
-    assert value(cluster) == "milk", "who has read nothing removes nothing"
+    assert read_value(cluster) == "milk", "an empty context removes nothing"
     context = cluster.read("n2", KEY).context
     cluster.write("n1", update(counters_and_sets.REMOVE, "milk", "b2", context))
-    assert value(cluster) == ""
+    assert read_value(cluster) == ""
     cluster.write("n2", add("milk", "a2"))
     cluster.write("n3", update(counters_and_sets.REMOVE, "milk", "b2", context))
-    assert value(cluster) == "milk", "a removal that is sent again takes no later addition"
+    assert read_value(cluster) == "milk", "a retried removal keeps later additions"
 
 
-def test_a_removal_leaves_what_somebody_else_has_added_before() -> None:
-    cluster = Cluster(QUIET)
+def test_removal_keeps_an_unread_addition_by_another_client() -> None:
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.write("n1", add("milk", "a1"))
     context = cluster.write("n1", add("milk", "b1")).context
     cluster.write("n1", update(counters_and_sets.REMOVE, "milk", "b2", context))
-    assert value(cluster) == "milk", "b had not read that a has added it, too"
+    assert read_value(cluster) == "milk", "b had not read a's addition"
 
 
-def test_a_removal_is_refused_by_who_has_not_seen_what_is_to_go() -> None:
-    """It could not tell which of the versions in the context are of this element."""
-    cluster = Cluster(QUIET)
+def test_removal_is_refused_by_a_replica_that_lacks_its_context() -> None:
+    """The replica cannot determine which versions in the context belong to the element."""
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.cut |= {("n1", "n3"), ("n2", "n3")}
     cluster.write("n1", add("milk", "a1"))
     context = cluster.read("n1", KEY).context
     refusal = cluster.result("n3", update(counters_and_sets.REMOVE, "milk", "b1", context, w=1))
     assert isinstance(refusal, Overloaded)
     cluster.heal()
-    assert value(cluster) == "milk"
+    assert read_value(cluster) == "milk"
 
 
 @pytest.mark.parametrize("second", ["n1", "n2", "n3"])
-def test_a_retried_increment_counts_once_whoever_takes_it(second: str) -> None:
-    """The first attempt reached n1 only, and the second one is taken before n1 is heard of."""
-    cluster = Cluster(QUIET)
+def test_retried_increment_counts_once_at_any_coordinator(second: str) -> None:
+    """The first attempt reaches only n1, and the second is accepted while n1 is isolated."""
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.write("n2", increment("b1", 100, w=3))
     cluster.isolate("n1")
     cluster.send("n1", increment("a1", 7))
@@ -310,15 +314,15 @@ def test_a_retried_increment_counts_once_whoever_takes_it(second: str) -> None:
     cluster.write(second, increment("a1", 7, w=1))
     cluster.heal()
     cluster.run(SECOND)
-    assert value(cluster) == "107"
+    assert read_value(cluster) == "107"
     for number in range(2, 2 * counters_and_sets.LATEST_MAX):
         cluster.write(("n1", "n2", "n3")[number % 3], increment(f"a{number}", 0))
-    assert value(cluster) == "107", "and it stays so when others have followed"
+    assert read_value(cluster) == "107", "later increments do not change that"
 
 
-def test_an_increment_survives_its_coordinator() -> None:
-    """The next life of n1 is another actor: it cannot know what the first one would count."""
-    cluster = Cluster(QUIET)
+def test_increment_survives_a_restart_of_its_coordinator() -> None:
+    """After a restart n1 is a new actor, since it may have lost its earlier tally."""
+    cluster = Cluster(NO_ANTI_ENTROPY)
     for life in range(3):
         cluster.write("n1", increment(f"a{life + 1}"))
         cluster.stop("n1")
@@ -326,11 +330,11 @@ def test_an_increment_survives_its_coordinator() -> None:
             cluster.disks["n1"].spaces.clear()
         cluster.start("n1")
         cluster.run(SECOND)
-    assert value(cluster) == "3"
+    assert read_value(cluster) == "3"
 
 
-def test_a_writer_of_a_counter_is_not_told_that_it_has_read_what_others_counted() -> None:
-    cluster = Cluster(QUIET)
+def test_increment_context_does_not_cover_increments_of_other_clients() -> None:
+    cluster = Cluster(NO_ANTI_ENTROPY)
     cluster.write("n1", increment("a1"))
     context = cluster.write("n1", increment("b1")).context
     cluster.write("n1", put(KEY, "b2", context))
@@ -338,32 +342,32 @@ def test_a_writer_of_a_counter_is_not_told_that_it_has_read_what_others_counted(
     assert [version.value for version in versions] == [b"b2", b"2"]
 
 
-def test_a_deleted_set_starts_anew() -> None:
-    cluster = Cluster(QUIET)
+def test_deleted_set_starts_empty() -> None:
+    cluster = Cluster(NO_ANTI_ENTROPY)
     for number, element in enumerate("abc", 1):
         cluster.write("n1", add(element, f"a{number}"))
     context = cluster.read("n2", KEY).context
     assert isinstance(cluster.result("n1", delete(KEY, "b1", context)), storage_pb2.DeleteResponse)
-    assert value(cluster) == ""
+    assert read_value(cluster) == ""
     cluster.write("n2", add("d", "a4"))
-    assert value(cluster) == "d"
+    assert read_value(cluster) == "d"
 
 
-def test_elements_are_no_siblings_and_not_limited_like_them() -> None:
+def test_set_elements_do_not_count_toward_sibling_limits() -> None:
     cluster = Cluster(DynamoSettings(siblings_warn=2, siblings_max=3))
     for number in range(1, 10):
         cluster.write(("n1", "n2")[number % 2], add(f"e{number}", f"a{number}"))
-    assert value(cluster) == ",".join(f"e{number}" for number in range(1, 10))
+    assert read_value(cluster) == ",".join(f"e{number}" for number in range(1, 10))
     assert not cluster.told("siblings_created")
     assert not cluster.told("siblings_excessive")
 
 
 @pytest.mark.parametrize("body", [increment("a1", 2**40), add("a,b", "a1"), add("", "a1")])
-def test_an_update_that_is_none_is_refused(body: storage_pb2.PutRequest) -> None:
-    assert isinstance(Cluster(QUIET).result("n1", body), InvalidRequest)
+def test_malformed_update_is_refused(body: storage_pb2.PutRequest) -> None:
+    assert isinstance(Cluster(NO_ANTI_ENTROPY).result("n1", body), InvalidRequest)
 
 
-def test_updates_are_refused_unless_the_settings_promise_counters_and_sets() -> None:
+def test_updates_are_refused_unless_the_settings_support_counters_and_sets() -> None:
     def problem(asked: Backend, settings: Any, body: storage_pb2.PutRequest) -> str | None:
         return check(asked, asked.promises(settings, 3), body)
 

@@ -1,7 +1,6 @@
-"""Dynamo-style nodes that break one promise each. Whatever judges clusters has to catch them.
+"""Dynamo-style nodes that each violate one guarantee, to test that the checkers catch them.
 
-``--leaderless tests.support.faulty.broken_dynamo:acknowledges_after_one`` runs one by the normal
-command.
+Run one with ``--leaderless tests.support.faulty.broken_dynamo:acknowledges_after_one``.
 """
 
 from collections.abc import Callable
@@ -48,9 +47,9 @@ class AcknowledgesAfterOne(DynamoCore):
 
 
 class ReplicatesInTheBackground(AcknowledgesAfterOne):
-    """As before, and sends the writes of others' copies with the next heartbeat only.
+    """Also delays replication until the next heartbeat.
 
-    So what a node has acknowledged shortly before it is killed or cut off is nowhere else.
+    So writes acknowledged shortly before a crash or a partition exist on no other node.
     """
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
@@ -76,7 +75,7 @@ class ReplicatesInTheBackground(AcknowledgesAfterOne):
 
 
 class RepairOverwrites(DynamoCore):
-    """Takes a read repair as the truth, instead of merging it."""
+    """Overwrites its versions with a read repair instead of merging them."""
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         assert isinstance(message, dynamo_pb2.DynamoMessage)
@@ -89,7 +88,7 @@ class RepairOverwrites(DynamoCore):
 
 
 class RepliesAndNeverRepairs(DynamoCore):
-    """Claims blocking repair, does not wait for it and sheds all of it."""
+    """Claims blocking read repair, but replies at once and never repairs."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
@@ -102,16 +101,16 @@ class RepliesAndNeverRepairs(DynamoCore):
 
 
 class ReusesDots(DynamoCore):
-    """Counts from what the writer has read, not from what it has given away."""
+    """Derives a new dot from the client's context, ignoring the dots that it has issued."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        writes, honest = self._coordinator.writes, self._coordinator.writes._new_version
+        writes, original = self._coordinator.writes, self._coordinator.writes._new_version
 
         def from_what_was_read(
             now: Instant, body: WriteBody, held: Siblings, context: VersionVector
         ) -> Version:
-            version = honest(now, body, held, context)
+            version = original(now, body, held, context)
             version.dot.counter = 1 + context.top(version.dot.actor)
             return version
 
@@ -120,7 +119,7 @@ class ReusesDots(DynamoCore):
 
 
 class SendsBeforeItPersists(DynamoCore):
-    """Lets messages and answers out ahead of the write that they speak of."""
+    """Sends messages and replies before the disk write that they depend on."""
 
     def flush(self, now: Instant) -> list[Effect]:
         effects = super().flush(now)
@@ -132,10 +131,10 @@ class ContextCoversTheUnread(DynamoCore):
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        writes, honest = self._coordinator.writes, self._coordinator.writes._accept
+        writes, original = self._coordinator.writes, self._coordinator.writes._accept
 
         def accept(now: Instant, body: WriteBody, *, stand_in: bool) -> AcceptedWrite:
-            write = honest(now, body, stand_in=stand_in)
+            write = original(now, body, stand_in=stand_in)
             known = self._node.replica.siblings(body.key).vector
             version = write.siblings.versions[write.dot]
             write.siblings = single_write(version, known.join(write.siblings.vector))
@@ -160,7 +159,7 @@ class KeepsOneOfTwo(DynamoCore):
 
 
 class ForgetsPromises(DynamoCore):
-    """Its acceptors promise to everybody and accept everything."""
+    """Its Paxos acceptors promise every ballot and accept every proposal."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
@@ -171,20 +170,20 @@ class ForgetsPromises(DynamoCore):
             if acceptors.knows(key):
                 acceptors._records[key].ClearField("promised")
 
-        def prepare_anew(key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
+        def prepare_without_promise(key: str, ballot: dynamo_pb2.Ballot) -> dynamo_pb2.Promise:
             forget(key)
             return prepare(key, ballot)
 
-        def propose_anew(key: str, proposal: dynamo_pb2.Proposal) -> dynamo_pb2.Verdict:
+        def propose_without_promise(key: str, proposal: dynamo_pb2.Proposal) -> dynamo_pb2.Verdict:
             forget(key)
             return propose(key, proposal)
 
-        acceptors.prepare, acceptors.propose = prepare_anew, propose_anew  # type: ignore[method-assign]
+        acceptors.prepare, acceptors.propose = prepare_without_promise, propose_without_promise  # type: ignore[method-assign]
         return effects
 
 
 class LeavesItHalfDone(DynamoCore):
-    """Its acceptors do not tell what they have accepted."""
+    """Its Paxos acceptors omit accepted proposals from their promises."""
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)

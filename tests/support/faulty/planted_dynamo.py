@@ -1,7 +1,7 @@
-"""A Dynamo-style node with one classic mistake each, for the swarm to find.
+"""Dynamo-style nodes with one classic bug each, for the fuzzer to find.
 
-Named in scenarios as ``leaderless = "tests.support.faulty.planted_dynamo:repair_overwrites"``. The
-invariants of the honest core are theirs too.
+Scenarios name them as ``leaderless = "tests.support.faulty.planted_dynamo:repair_overwrites"``.
+They are checked with the invariants of the correct core.
 """
 
 from collections.abc import Callable
@@ -26,29 +26,28 @@ __all__ = ["invariants"]  # found by replication.simulation.invariants
 
 
 class LosesContexts(DynamoCore):
-    """Forgets the context of a write that another node had to coordinate.
+    """Drops the causal context of a forwarded write.
 
-    The write then supersedes nothing, and what its writer had read and replaced comes back as a
-    sibling.
+    The write then supersedes nothing, so the versions that its client had read stay as siblings.
     """
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:
         assert isinstance(message, dynamo_pb2.DynamoMessage), "the host parses our message type"
         if message.batch.forwards:
-            # A message is shared with whoever else gets it: only a copy may be changed.
-            mine = dynamo_pb2.DynamoMessage()
-            mine.CopyFrom(message)
-            for forward in mine.batch.forwards:
+            # Other recipients share the message object, so modify a copy.
+            copy = dynamo_pb2.DynamoMessage()
+            copy.CopyFrom(message)
+            for forward in copy.batch.forwards:
                 if forward.HasField("put"):
                     forward.put.ClearField("context")
                 elif forward.HasField("delete"):
                     forward.delete.ClearField("context")
-            message = mine
+            message = copy
         return super().receive(now, sender, message)
 
 
 class ForgetsItsIncarnation(DynamoCore):
-    """Calls itself the same whatever disk it has, so a wiped one gives away its old dots again."""
+    """Uses the same actor name in every process lifetime, so a wiped node reuses its old dots."""
 
     def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
         _, life, writes = super()._identity(now, saved)
@@ -56,10 +55,10 @@ class ForgetsItsIncarnation(DynamoCore):
 
 
 class CountsAnew(DynamoCore):
-    """Numbers what it asks from 1 in each life.
+    """Restarts its request numbers at 1 in each process lifetime.
 
-    So a late answer to an earlier life counts for another question: a write is acknowledged that
-    nobody has, a ring gets the votes of another (Paxos Made Simple §2.2).
+    So a late reply from before a restart counts for a different request: a write is acknowledged
+    without being replicated, or a ring gets the votes for another (Paxos Made Simple §2.2).
     """
 
     def _identity(self, now: Instant, saved: Saved) -> tuple[str, Life, list[Put]]:
@@ -68,9 +67,9 @@ class CountsAnew(DynamoCore):
 
 
 class DropsWhatItOwnsNoMore(DynamoCore):
-    """Drops its copies of what a new ring gives to others, whether or not anybody has them.
+    """Drops the keys that it no longer owns without checking that the new owners have them.
 
-    What it has acknowledged alone is gone, if the time for its hints had not come yet.
+    A write that only this node acknowledged is lost if its hints were not stored yet.
     """
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
@@ -89,19 +88,19 @@ class DropsWhatItOwnsNoMore(DynamoCore):
 
 
 class AnswersOnceItIsChosen(DynamoCore):
-    """Acknowledges a compare-and-set that a majority has accepted and one replica has stored.
+    """Acknowledges a compare-and-set that a majority has accepted but only one replica stores.
 
-    Plain reads do not ask what was accepted.
+    Plain reads ignore accepted proposals, so they may miss it.
     """
 
     def start(self, now: Instant, saved: Saved) -> list[Effect]:
         effects = super().start(now, saved)
-        writes, honest = self._coordinator.writes, self._coordinator.writes.settle
+        writes, original = self._coordinator.writes, self._coordinator.writes.settle
 
         def settle(
             now: Instant, origin: Origin, write: ChosenWrite, wanted: Need, deadline_ns: int
         ) -> None:
-            honest(now, origin, write, Need(1, 1), deadline_ns)
+            original(now, origin, write, Need(1, 1), deadline_ns)
 
         writes.settle = settle  # type: ignore[method-assign]
         return effects

@@ -1,8 +1,8 @@
-"""Everything at once on leaderless clusters: swarms of the simulation, judged by their kind.
+"""Fuzzing campaign for leaderless clusters that combines all faults and settings.
 
-A seed draws a kind of swarm and then a scenario within its limits: members that come and go, every
-fault of links, machines, disks and clocks, every setting. ``judge`` of the simulation finds what is
-broken in any case; here is judged what only holds since the kind leaves something out.
+A seed selects a campaign kind, then a random scenario within its limits: membership changes,
+network, machine, disk and clock faults, and settings. The fuzzer checks the guarantees that always
+apply. This module adds the checks that hold only because a kind excludes some faults or settings.
 
 python -m tests.support.harness.dynamo_campaign 1000-1999
 """
@@ -51,7 +51,7 @@ SETTINGS: Tables = {
 
 @dataclass(frozen=True)
 class Kind:
-    """A kind of swarm: what befalls a cluster, with which settings."""
+    """A campaign kind: the faults to inject and the settings to draw from."""
 
     faults: tuple[str, ...]
     settings: Tables
@@ -79,7 +79,7 @@ KINDS = {
             "quorum": ["strict", "sloppy"],
             "read_repair": ["off"],
             "anti_entropy": ["0s"],
-            # No hint tells a replica that it may forget a key, when the word of it was lost.
+            # Hints do not repeat a lost purge message.
             "purge": ["never"],
         },
     ),
@@ -88,7 +88,7 @@ KINDS = {
         {"hints": ["off"], "read_repair": ["async", "blocking"], "anti_entropy": ["0s"]},
     ),
     "conditional": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {}, conditional=True),
-    # Drawn from LATER on: what earlier seeds draw stays what it is.
+    # Used only from ``LATER`` on, so that lower seeds keep their scenarios.
     "replaced": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS, "replace"), {}),
     "eager": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {"ring_changes": ["eager"]}),
     "timed": Kind((*LINKS, *MACHINES, *CLOCKS, *MEMBERS), {"purge": ["time"]}),
@@ -98,7 +98,7 @@ LATER = 1_060_000
 
 
 def kind_of(seed: int) -> str:
-    """Return the kind that a seed draws."""
+    """Return the campaign kind of a seed."""
     names = list(KINDS)
     return names[seed % (FIRST_KINDS if seed < LATER else len(names))]
 
@@ -125,12 +125,12 @@ def drawn(seed: int) -> Tables:
     tables = draw_scenario(raw, kind_of(seed), seed)
     settings = tables["leaderless"]["dynamo"]
     if settings["hints"] == settings["read_repair"] == "off" and settings["anti_entropy"] == "0s":
-        # A replica that nothing repairs holds at the end what was deleted long ago (1050063).
+        # Without any repair, a replica may keep a deleted value until the end (1050063).
         settings["anti_entropy"] = "100ms"
-    # Fewer disks than W: what more lose, nobody promises.
-    wipes = [each for each in tables["fault"] if each["kind"] == "wipe"]
-    for each in wipes[settings["w"] - 1 :]:
-        tables["fault"].remove(each)
+    # Wipe fewer than W disks: beyond that, durability is not guaranteed.
+    wipes = [fault for fault in tables["fault"] if fault["kind"] == "wipe"]
+    for fault in wipes[settings["w"] - 1 :]:
+        tables["fault"].remove(fault)
     return tables
 
 
@@ -141,7 +141,7 @@ def run(seed: int) -> Simulated:
 
 
 def failure(seed: int, simulated: Simulated) -> Failure | None:
-    """Return what is broken, by what the kind of the seed promises."""
+    """Return the first violated guarantee of the seed's campaign kind, or None."""
     history, name = simulated.history, kind_of(seed)
     found = judge(simulated)
     if found is not None and not _is_zombie(name, found, history):
@@ -152,27 +152,27 @@ def failure(seed: int, simulated: Simulated) -> Failure | None:
         demanded.append("convergence")
     alone = name == "replaced" and history.settings["w"] == 1
     if history.settings["versions"] == "dvv" and not (name == "timed" or alone):
-        # Also where a disk was wiped: fewer than W were.
+        # This includes runs with wiped disks, since fewer than W are wiped.
         demanded.append("durability")
     if name == "conditional":
         demanded.append("linearizability")
     for check in demanded:
         finding = findings[check]
         if finding.verdict is Verdict.VIOLATED:
-            words = finding.witnesses[0].words if finding.witnesses else ""
-            return Failure(check, f"{finding.summary}. {words}")
+            witness = finding.witnesses[0].words if finding.witnesses else ""
+            return Failure(check, f"{finding.summary}. {witness}")
     return None
 
 
 def _is_zombie(name: str, found: Failure, history: History) -> bool:
-    """Tell whether nothing is wrong but a deleted version that came back, as it may by time."""
+    """Return whether the only violation is a resurrected key, which purging by time allows."""
     if name != "timed" or found.check != "durability":
         return False
     return analyse(history).findings["durability"].counts["lost"] == 0
 
 
 def main(first: int, last: int) -> None:
-    """Try seeds, print those that fail, and sums."""
+    """Run a range of seeds; print the failures and the totals of each kind."""
     began = time.process_time()
     sums: dict[str, Counter[str]] = {name: Counter() for name in KINDS}
     for seed in range(first, last + 1):
@@ -187,7 +187,9 @@ def main(first: int, last: int) -> None:
             if fault.kind in ("join", "leave", "replace", "wipe"):
                 count[fault.kind] += fault.effective
         count["operations"] += len(history.operations)
-        count["acknowledged"] += sum(each.outcome.value == "ok" for each in history.operations)
+        count["acknowledged"] += sum(
+            operation.outcome.value == "ok" for operation in history.operations
+        )
         if broken is not None:
             print(f"{seed} {kind_of(seed)}: {broken.check}: {broken.text}"[:900], flush=True)
     for name, count in sums.items():

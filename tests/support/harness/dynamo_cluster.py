@@ -1,4 +1,4 @@
-"""Dynamo cores wired together by hand: a test says what is delivered, and when."""
+"""An in-memory cluster of Dynamo cores in which the test controls message delivery and time."""
 
 from collections.abc import Callable, Iterator, Sequence
 from random import Random
@@ -32,7 +32,7 @@ CreateCore = Callable[[Membership, DynamoSettings, Random], DynamoCore]
 
 
 class Disk:
-    """What one node has made durable: a ``Saved`` that takes whole ``Persist``s."""
+    """The durable state of one node: a ``Saved`` that applies each ``Persist`` atomically."""
 
     def __init__(self) -> None:
         self.spaces: dict[str, dict[bytes, bytes]] = {}
@@ -56,7 +56,7 @@ class Disk:
 
 
 def write_id(name: str) -> storage_pb2.WriteId:
-    """Return the id that ``"a3"`` stands for: the third write of client a."""
+    """Parse a write name: ``"a3"`` is the third write of client a."""
     return storage_pb2.WriteId(client_id=name[0], sequence=int(name[1:]))
 
 
@@ -109,7 +109,7 @@ def compare_and_set(
 
 
 class Cluster:
-    """Cores with perfect disks, and links that can be cut or held. Time moves when told to."""
+    """Cores with perfect disks and links that can be blocked. Time advances only in ``run``."""
 
     def __init__(
         self,
@@ -140,7 +140,7 @@ class Cluster:
         return Instant(self.now_ns, WALL_NS + self.now_ns + self.wall_offset_ns[node])
 
     def start(self, node: NodeId) -> None:
-        """Start a node, or start it again, from its disk."""
+        """Start or restart a node from its disk."""
         self._starts += 1
         core = self.create(Membership(node, self.members), self.settings, Random(self._starts))
         self.cores[node] = core
@@ -148,12 +148,12 @@ class Cluster:
         self.perform(node, core.flush(self.instant(node)))
 
     def stop(self, node: NodeId) -> None:
-        """Kill a node. What it has sent is still under way, what it was sent is lost."""
+        """Kill a node. Messages from it stay in flight; messages to it are lost."""
         del self.cores[node]
         self.queue = [message for message in self.queue if message[1] != node]
 
     def isolate(self, *nodes: NodeId) -> None:
-        """Cut the links between ``nodes`` and the others."""
+        """Partition ``nodes`` from all other nodes."""
         for node in nodes:
             for other in self.disks:
                 if other not in nodes:
@@ -163,7 +163,7 @@ class Cluster:
         self.cut.clear()
 
     def send(self, node: NodeId, body: RequestBody, timeout_ns: int = SECOND) -> int:
-        """Submit an operation and flush; nothing is delivered. Returns the number of its reply."""
+        """Submit an operation and flush without delivering anything; return its request id."""
         self._request_id += 1
         request = Request(body, self.now_ns + timeout_ns)
         core = self.cores[node]
@@ -172,7 +172,7 @@ class Cluster:
         return self._request_id
 
     def result(self, node: NodeId, body: RequestBody) -> Response | OperationError:
-        """Submit an operation, deliver everything, and let the time pass until it is answered."""
+        """Submit an operation, then deliver messages and advance time until it is answered."""
         number = self.send(node, body)
         self.deliver()
         for _ in range(50):
@@ -192,9 +192,9 @@ class Cluster:
         return response
 
     def deliver(self, *, only: Callable[[NodeId, NodeId], bool] = lambda a, b: True) -> None:
-        """Deliver what is under way, and what that causes, over the links that ``only`` allows."""
-        while ready := [each for each in self.queue if only(each[0], each[1])]:
-            self.queue = [each for each in self.queue if not only(each[0], each[1])]
+        """Deliver messages until none are left on the links that ``only`` allows."""
+        while ready := [envelope for envelope in self.queue if only(envelope[0], envelope[1])]:
+            self.queue = [envelope for envelope in self.queue if not only(envelope[0], envelope[1])]
             for sender, to, message in ready:
                 if to in self.cores and (sender, to) not in self.cut:
                     core = self.cores[to]
@@ -202,7 +202,7 @@ class Cluster:
                     self.perform(to, core.flush(self.instant(to)))
 
     def run(self, duration_ns: int) -> None:
-        """Let the time pass, in steps of 10 ms, delivering everything at once."""
+        """Advance time in steps of 10 ms, delivering all messages without delay."""
         end_ns = self.now_ns + duration_ns
         while self.now_ns < end_ns:
             self.now_ns = min(end_ns, self.now_ns + 10 * MS)
@@ -231,8 +231,8 @@ class Cluster:
         """Return the events of one kind, of one node or of all."""
         return [
             event
-            for teller, event in self.events
-            if event.WhichOneof("kind") == kind and node in (None, teller)
+            for source, event in self.events
+            if event.WhichOneof("kind") == kind and node in (None, source)
         ]
 
     def held(self, node: NodeId, key: str) -> list[str]:

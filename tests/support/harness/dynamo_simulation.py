@@ -1,7 +1,8 @@
-"""Simulated Dynamo clusters, judged by causal histories.
+"""Simulated Dynamo clusters, checked against causal histories.
 
-The simulation is the product's. What looks on at every step is ``dynamo_judge``, in place of the
-invariants of the family: it knows nothing of vectors, and so finds what both may have wrong.
+This uses the product's simulator, but replaces the Dynamo invariants with the oracle in
+``causal_histories``. The oracle is independent of version vectors, so it finds bugs that the core
+and its invariants share.
 """
 
 from collections import Counter, defaultdict, deque
@@ -71,7 +72,7 @@ SWARM: Tables = {
         *("delay", "loss", "loss", "duplicate", "slow-disk", "clock-jump"),
     ],
     "fault_length": ["20ms", "900ms"],
-    "loss": 0.0,  # but by faults, which end: a read repair that is lost is not sent again
+    "loss": 0.0,  # only during faults, since a lost read repair is not retransmitted
     "clock_offset": "500ms",
     "workload": {
         "retries": [0, 3],
@@ -81,22 +82,22 @@ SWARM: Tables = {
 
 
 class Onlooker:
-    """Tells the judge what becomes durable, what leaves a node and what clients are answered.
+    """Passes durable writes, sent messages and client replies to the oracle.
 
-    Its time is the number of calls: the order of what it sees is all that promises rest on.
+    Its clock is a call counter, since the guarantees depend only on the order of events.
     """
 
     def __init__(self, settings: DynamoSettings) -> None:
         self.judge = Judge(settings)
         self._calls = 0
-        self._lines: dict[NodeId, deque[Persist | Send]] = defaultdict(deque)  # as nodes have them
-        self._asked: dict[int, tuple[int, RequestBody]] = {}  # by identity, which the body keeps
-        self._read: dict[tuple[str, bytes], History] = {}  # what a context stands for
+        self._lines: dict[NodeId, deque[Persist | Send]] = defaultdict(deque)  # in effect order
+        self._asked: dict[int, tuple[int, RequestBody]] = {}  # by id of the body
+        self._read: dict[tuple[str, bytes], History] = {}  # by key and context
         self._tries: Counter[tuple[str, str]] = Counter()
         self._refused: Counter[tuple[str, str]] = Counter()
 
     def clock_runs(self, node: NodeId, ppm: int) -> None:
-        """No promise rests on it."""
+        """Do nothing: no guarantee depends on clock rates."""
 
     def submitted(self, node: NodeId, body: RequestBody) -> None:
         self._calls += 1
@@ -110,24 +111,24 @@ class Onlooker:
         return self._read[body.key, body.context] if body.context else NOTHING_READ
 
     def stepped(self, node: NodeId, core: Core, effects: Sequence[Effect]) -> int | None:
-        line = self._lines[node]
-        line += [each for each in effects if isinstance(each, Persist | Send)]
+        queue = self._lines[node]
+        queue += [effect for effect in effects if isinstance(effect, Persist | Send)]
         self._let_out(node)
-        return sum(isinstance(each, Persist) for each in effects) or None
+        return sum(isinstance(effect, Persist) for effect in effects) or None
 
     def released(self, node: NodeId, core: Core, token: object) -> None:
         assert isinstance(token, int), "the token is what stepped returned"
         for _ in range(token):
             persist = self._lines[node].popleft()
-            assert isinstance(persist, Persist), "what stood before it has left"
+            assert isinstance(persist, Persist), "earlier messages have been released"
             self.judge.persisted(node, persist)
             self._let_out(node)
 
     def _let_out(self, node: NodeId) -> None:
-        """Nothing overtakes a write to the disk."""
-        line = self._lines[node]
-        while line and isinstance(line[0], Send):
-            self.judge.sent(node, line.popleft().message)  # type: ignore[union-attr]
+        """Release the messages that are not queued behind a disk write."""
+        queue = self._lines[node]
+        while queue and isinstance(queue[0], Send):
+            self.judge.sent(node, queue.popleft().message)  # type: ignore[union-attr]
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
         if wiped:
@@ -135,9 +136,9 @@ class Onlooker:
             self.judge.wiped(node)
 
     def started(self, node: NodeId, core: Core) -> None:
-        """Of the writes that were under way the first ones may have reached the disk."""
-        assert isinstance(core, DynamoCore), "it is judged as one"
-        persists = [each for each in self._lines[node] if isinstance(each, Persist)]
+        """Record the prefix of the unsynced writes that reached the disk before the crash."""
+        assert isinstance(core, DynamoCore), "the oracle needs a DynamoCore"
+        persists = [effect for effect in self._lines[node] if isinstance(effect, Persist)]
         self._lines[node].clear()
         while persists and not _survived(core, persists[-1]):
             persists.pop()
@@ -151,7 +152,7 @@ class Onlooker:
             if isinstance(body, Write) and result.definite:
                 self._refused[body.key, _name(body)] += 1
         elif isinstance(result, storage_pb2.GetResponse):
-            assert isinstance(body, storage_pb2.GetRequest), "a read gets what was read"
+            assert isinstance(body, storage_pb2.GetRequest), "a read response answers a read"
             seen = self.judge.read(began, self._calls, body.key, result)
             self._read[body.key, result.context] = seen
         else:
@@ -160,7 +161,7 @@ class Onlooker:
             write = _name(body)
             settled = body.consistency == storage_pb2.CONSISTENCY_UNSPECIFIED
             self.judge.wrote(self._calls, body.key, write, body.context, result, settled=settled)
-            # With plain version vectors a writer may not be told that it has seen its own write.
+            # With plain version vectors, the returned context may omit the client's own write.
             covered = decode_context(body.key, result.context).covers(
                 result.dot.actor, result.dot.counter
             )
@@ -169,11 +170,11 @@ class Onlooker:
 
     @property
     def retries(self) -> int:
-        """How many writes were sent to one more node."""
+        """The number of times that a write was sent again."""
         return self._tries.total() - len(self._tries)
 
     def conclude(self, nodes: Sequence[NodeId], keys: Sequence[str], repaired: bool) -> None:
-        """Judge the end: what was refused, what is lost, and whether replicas are equal."""
+        """Check refused writes, lost writes and convergence at the end of the run."""
         for write, count in self._refused.items():
             if count == self._tries[write]:
                 self.judge.refused(*write)
@@ -188,7 +189,7 @@ class Onlooker:
 
 @dataclass
 class World:
-    """What one seed has left; no promise was broken in it."""
+    """The result of a seed that met its guarantees."""
 
     simulated: Simulated
     onlooker: Onlooker
@@ -196,31 +197,37 @@ class World:
 
     @property
     def acknowledged(self) -> int:
-        """How many operations were."""
-        return sum(each.outcome is Outcome.OK for each in self.simulated.history.operations)
+        """The number of acknowledged operations."""
+        return sum(
+            operation.outcome is Outcome.OK for operation in self.simulated.history.operations
+        )
 
     @property
     def synced(self) -> int:
-        """How many keys anti-entropy has brought to replicas."""
+        """The number of keys that anti-entropy repaired."""
         counters = self.simulated.history.counters.values()
-        return sum(each["merkle_keys_synced"] for each in counters)
+        return sum(node_counters["merkle_keys_synced"] for node_counters in counters)
 
     @property
     def differed(self) -> list[list[str]]:
-        """The keys whose replicas differed: when faults had ended, before the last reads, after."""
+        """The divergent keys after the faults ended, before the final reads, and after them."""
         samples = self.simulated.history.samples
-        final = [each for each in self.simulated.history.operations if each.phase is Phase.FINAL]
-        before = [each for each in samples if each.time_ns <= final[0].invoke_ns]
-        return [each.differing for each in (samples[0], before[-1], samples[-1])]
+        final = [
+            operation
+            for operation in self.simulated.history.operations
+            if operation.phase is Phase.FINAL
+        ]
+        before = [sample for sample in samples if sample.time_ns <= final[0].invoke_ns]
+        return [sample.differing for sample in (samples[0], before[-1], samples[-1])]
 
 
 def simulate(
     seed: int, core: str = "dynamo", limits: Tables | None = None, **settings: list[Any]
 ) -> World:
-    """Run one seed to its end. Raises Violation, which names the seed.
+    """Simulate one seed. Raises Violation, which names the seed.
 
-    ``core`` is one of ``broken_dynamo``, else the honest one; ``limits`` and ``settings`` replace
-    what is drawn from ``SWARM`` and ``SETTINGS``.
+    ``core`` is a backend of ``broken_dynamo``, or the correct one by default. ``limits`` and
+    ``settings`` override entries of ``SWARM`` and ``SETTINGS``.
     """
     tables = _draw(seed, core, {**SWARM, **(limits or {})}, {**SETTINGS, **settings})
     plan = read_scenario(tables, core, f"seed {seed}").plan
@@ -229,7 +236,7 @@ def simulate(
     onlooker = Onlooker(dynamo)
     retries = property(lambda session: session.client.retries - session._unsure_attempts)
     with (
-        # A run ends when all replicas hold the same versions. They are to have seen the same too.
+        # A run ends when the versions converge. Wait longer, so that the vectors do too.
         patch("replication.runner.convergence.EQUAL_IN_A_ROW", 12),
         # Our clients send a leaderless write once. Others may send it again, and make two dots.
         patch("replication.client.session.Session._retries", retries),
@@ -249,7 +256,7 @@ def _draw(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
     path = "dynamo" if core == "dynamo" else f"tests.support.faulty.broken_dynamo:{core}"
     raw = {
         "title": "Dynamo",
-        "question": "Does it keep what it promises?",
+        "question": "Does it meet its guarantees?",
         "run": {"settle": "3s", "operation_timeout": "250ms"},
         "cluster": {"leaderless": path},
         "workload": {"mix": {"get": 0.4, "put": 0.48, "delete": 0.12}, "value_bytes": 8},
@@ -260,20 +267,20 @@ def _draw(seed: int, core: str, limits: Tables, settings: Tables) -> Tables:
     if drawn["read_fanout"] == "digest" and seed % 2:
         drawn["hedge_after"] = "20ms"
     if drawn["hints"] == "off":
-        drawn["quorum"] = "strict"  # who stands in for a primary has to leave it a hint
+        drawn["quorum"] = "strict"  # fallback nodes need hints
         tables["workload"].pop("consistency")
-    # Fewer disks than W: what more lose, nobody promises.
-    wipes = [each for each in tables["fault"] if each["kind"] == "wipe"]
-    for each in wipes[drawn["w"] - 1 :]:
-        tables["fault"].remove(each)
+    # Wipe fewer than W disks: beyond that, durability is not guaranteed.
+    wipes = [fault for fault in tables["fault"] if fault["kind"] == "wipe"]
+    for fault in wipes[drawn["w"] - 1 :]:
+        tables["fault"].remove(fault)
     return tables
 
 
 def _repairs(plan: Plan, settings: DynamoSettings) -> bool:
-    """Tell whether replicas have to be equal in the end: each way of repair does it alone."""
+    """Return whether the replicas must converge; any one repair mechanism suffices."""
     if settings.anti_entropy_ns or settings.read_repair is not ReadRepair.OFF:
         return True
-    # A crash forgets for whom a write under way was to leave a hint; nothing else does.
+    # Only a crash loses a pending write before it has stored its hints.
     crashes = any(fault.kind in ("kill", "wipe") for fault in plan.faults)
     long_enough = settings.hint_window_ns > plan.timing.duration_ns
     return settings.hints is not Hints.OFF and long_enough and not crashes
@@ -284,7 +291,7 @@ def _name(body: Write) -> str:
 
 
 def _survived(core: DynamoCore, persist: Persist) -> bool:
-    """Tell whether a node that has just started knows what ``persist`` was to write."""
+    """Return whether a restarted node has the data that ``persist`` was writing."""
     node = core._node
     for write in persist.writes:
         place = {"kv": node.replica, "stand-in": node.stand_ins}.get(write.space)
@@ -292,7 +299,9 @@ def _survived(core: DynamoCore, persist: Persist) -> bool:
             continue
         if isinstance(write, Erase):
             return not place.siblings(write.start.decode()).versions
-        held, written = place.siblings(write.key.decode()), decode(write.value)
-        # A delete may be forgotten at the start.
-        return held.vector.includes(written.vector) or (not held.versions and written.is_deleted())
+        stored, written = place.siblings(write.key.decode()), decode(write.value)
+        # A tombstone may be purged at startup.
+        return stored.vector.includes(written.vector) or (
+            not stored.versions and written.is_deleted()
+        )
     return False

@@ -1,4 +1,4 @@
-"""SWIM alone on a small network: virtual time, loss, pauses and deaths, all from a seed."""
+"""A small deterministic network of SWIM nodes with virtual time, loss, pauses and crashes."""
 
 import itertools
 from heapq import heappop, heappush
@@ -18,19 +18,19 @@ class SwimNetwork:
     def __init__(self, count: int, seed: int = 1, config: DynamoSettings | None = None) -> None:
         self.rng = Random(seed)
         self.now_ns = 0
-        self.loss: dict[str, float] = {}  # of what leaves or reaches this node
+        self.loss: dict[str, float] = {}  # probability, for messages to or from each node
         self.paused: set[str] = set()
         self.stopped: set[str] = set()
         self.cut: set[frozenset[str]] = set()
         self.sent = 0
         self.told: list[tuple[int, str, Transition]] = []
-        self.learned: list[tuple[int, str, str, int]] = []  # when, who, of whom, incarnation
+        self.learned: list[tuple[int, str, str, int]] = []  # time, observer, peer, incarnation
         names = [f"n{number}" for number in range(1, count + 1)]
         config = config or DynamoSettings()
         self.nodes = {
             name: Swim(
                 name,
-                [each for each in names if each != name],
+                [peer for peer in names if peer != name],
                 config,
                 Random(f"{seed}{name}"),
                 0,
@@ -58,7 +58,7 @@ class SwimNetwork:
                     self._let_out(name)
 
     def believed(self, subject: str, state: dynamo_pb2.MemberState.ValueType) -> bool:
-        """Tell whether every other living node believes this of ``subject``."""
+        """Return whether all other running nodes see ``subject`` in ``state``."""
         return all(
             node.state(subject) == state
             for name, node in self.nodes.items()
@@ -66,12 +66,19 @@ class SwimNetwork:
         )
 
     def buried(self, subject: str) -> list[str]:
-        """Return who has declared ``subject`` dead, in order."""
-        return [name for _, name, each in self.told if each.node == subject and each.state == DEAD]
+        """Return the nodes that declared ``subject`` dead, in order."""
+        return [
+            name
+            for _, name, transition in self.told
+            if transition.node == subject and transition.state == DEAD
+        ]
 
     def refuted(self, subject: str) -> int:
-        """Return how many times somebody learned that ``subject`` lives after all."""
-        return sum(each.node == subject and each.state == ALIVE for _, _, each in self.told)
+        """Return how often a node learned that ``subject`` is alive after suspecting it."""
+        return sum(
+            transition.node == subject and transition.state == ALIVE
+            for _, _, transition in self.told
+        )
 
     def _let_out(self, name: str) -> None:
         node = self.nodes[name]
@@ -81,9 +88,9 @@ class SwimNetwork:
             if frozenset((name, to)) not in self.cut and self.rng.random() >= lost:
                 self._put(self.now_ns + self.rng.randint(MS, 3 * MS), name, to, gossip)
         node.sends = []
-        self.told += [(self.now_ns, name, each) for each in node.transitions]
+        self.told += [(self.now_ns, name, transition) for transition in node.transitions]
         node.transitions = []
-        self.learned += [(self.now_ns, name, *each) for each in node.lives]
+        self.learned += [(self.now_ns, name, *learned) for learned in node.lives]
         node.lives = []
 
     def _put(self, at_ns: int, sender: str, to: str, gossip: dynamo_pb2.Gossip) -> None:

@@ -1,8 +1,8 @@
-"""Judges a simulated Dynamo cluster by causal histories, which know nothing of vectors.
+"""An oracle for simulated Dynamo clusters that uses causal histories instead of vectors.
 
-The causal history of a write is the set of writes that its writer had read, directly or through
-other writes, and itself. The judge keeps these sets from what clients were answered, and holds
-everything that the cores store and answer against them.
+The causal history of a write is the write itself and all writes that its client had read, directly
+or transitively. The oracle builds these sets from the replies to clients, and checks everything
+that the cores store and return against them.
 """
 
 from collections import defaultdict
@@ -32,12 +32,12 @@ from replication.values.versions import (
 from tests.support.harness.dynamo_cluster import name_of
 
 History = frozenset[str]
-Rank = tuple[int, Dot]  # what last-write-wins compares
+Rank = tuple[int, Dot]  # sort key of last-write-wins
 NOTHING_READ: History = frozenset()
 
 
 class Violation(AssertionError):
-    """A promise was broken."""
+    """A guarantee was violated."""
 
 
 def _rank(version: Version) -> Rank:
@@ -46,17 +46,17 @@ def _rank(version: Version) -> Rank:
 
 @dataclass(frozen=True)
 class Acknowledged:
-    """A write that a client was told of."""
+    """A write that was acknowledged to its client."""
 
     at_ns: int
     write: str
-    copies: int  # that the level asked for
-    primaries: int  # that are promised among them
+    copies: int  # required by its consistency level
+    primaries: int  # guaranteed primaries among them
 
 
 @dataclass
 class Judge:
-    """Raises Violation at the first promise broken. Keys and writes are named by text."""
+    """Raises Violation at the first violated guarantee. Keys and writes are named by strings."""
 
     settings: DynamoSettings
     histories: dict[tuple[str, str], History] = field(default_factory=dict)
@@ -66,7 +66,7 @@ class Judge:
     acknowledged: dict[str, list[Acknowledged]] = field(default_factory=dict)
     durable: dict[tuple[NodeId, str], Siblings] = field(default_factory=dict)
     asked: dict[int, tuple[str, Siblings]] = field(default_factory=dict)  # by number
-    standing: dict[tuple[NodeId, str], Siblings] = field(default_factory=dict)  # in for others
+    standing: dict[tuple[NodeId, str], Siblings] = field(default_factory=dict)
     ever_durable: dict[tuple[NodeId, str], VersionVector] = field(default_factory=dict)
     shown: dict[str, list[tuple[int, History]]] = field(default_factory=lambda: defaultdict(list))
     purged: dict[str, set[str]] = field(default_factory=lambda: defaultdict(set))
@@ -75,11 +75,11 @@ class Judge:
     siblings_most: int = 0
 
     def began(self, key: str, write: str, read: History) -> None:
-        """A client sends a write, having read ``read``. A retry says the same again."""
+        """Record a write whose client had read ``read``. A retry must have the same history."""
         assert self.histories.setdefault((key, write), read | {write}) == read | {write}
 
     def sent(self, node: NodeId, message: Message) -> None:
-        """What a node says that it holds, it has on its disk."""
+        """Check that a node acknowledges and returns only data that is on its disk."""
         assert isinstance(message, dynamo_pb2.DynamoMessage)
         for store in message.batch.stores:
             siblings = decode(store.siblings)
@@ -98,28 +98,28 @@ class Judge:
         durable = self.ever_durable.get((node, key), NOTHING)
         for dot in siblings.versions:
             if not durable.covers(*dot):
-                raise Violation(f"{node} told of {dot} of {key} before it was durable")
+                raise Violation(f"{node} exposed {dot} of {key} before it was durable")
 
     def persisted(self, node: NodeId, persist: Persist) -> None:
-        """A replica's knowledge grows; it keeps exactly what no other write it knows has read."""
+        """Check that a replica's vector grows and that it keeps exactly the concurrent writes."""
         for write in persist.writes:
-            held = {"kv": self.durable, "stand-in": self.standing}.get(write.space)
-            if held is None:
+            stored = {"kv": self.durable, "stand-in": self.standing}.get(write.space)
+            if stored is None:
                 continue
             if isinstance(write, Erase):
                 key = write.start.decode()
-                # It may have come and gone between two writes to the disk.
-                gone = held.pop((node, key), EMPTY)
-                if held is self.durable and gone.versions:
+                # It may have been stored and dropped between two disk writes.
+                gone = stored.pop((node, key), EMPTY)
+                if stored is self.durable and gone.versions:
                     self._purged(key, gone)
                 continue
             key = write.key.decode()
             siblings = decode(write.value)
             self._know_dots(key, siblings)
-            before = held.get((node, key), EMPTY)
+            before = stored.get((node, key), EMPTY)
             if not siblings.vector.includes(before.vector):
                 raise Violation(f"{node} forgot dots of {key}: {before.vector}, {siblings.vector}")
-            held[node, key] = siblings
+            stored[node, key] = siblings
             known = self.ever_durable.get((node, key), NOTHING)
             self.ever_durable[node, key] = known.join(siblings.vector)
             self.siblings_most = max(self.siblings_most, len(siblings.distinct()))
@@ -127,7 +127,7 @@ class Judge:
                 self._exactly_the_concurrent(node, key, siblings)
 
     def _purged(self, key: str, gone: Siblings) -> None:
-        """A deleted key is forgotten, with all that its tombstones had won over."""
+        """Record the purge of a deleted key, with all writes that its tombstones superseded."""
         if not gone.is_deleted():
             raise Violation(f"{key} was purged and not deleted: {gone}")
         for version in gone.versions.values():
@@ -140,14 +140,14 @@ class Judge:
                 }
 
     def wiped(self, node: NodeId) -> None:
-        """A disk is lost. From now on a read quorum may miss what an overlapping one had."""
+        """Record the loss of a disk. From now on, even an overlapping read may miss a write."""
         self.any_wiped = True
         for place in (self.durable, self.standing, self.ever_durable):
-            for held in [held for held in place if held[0] == node]:
-                del place[held]
+            for stored in [stored for stored in place if stored[0] == node]:
+                del place[stored]
 
     def refused(self, key: str, write: str) -> None:
-        """A definite error: this write did not and never will take effect."""
+        """Record a definite error: this write must never take effect."""
         self.refusals.append((key, write))
 
     def wrote(
@@ -160,16 +160,16 @@ class Judge:
         *,
         settled: bool,
     ) -> None:
-        """An acknowledged write: its context is the request's and the new dot, nothing else.
+        """Check that an acknowledged write's context is the request's context plus the new dot.
 
-        ``settled``: it asked for the W of the cluster, otherwise for level ANY.
+        ``settled`` is true if the write used the cluster's W, and false for level ANY.
         """
         dot = (response.dot.actor, response.dot.counter)
         if self._owner(key, dot) != write:
             raise Violation(f"{write} of {key} was answered with {dot} of {self._owner(key, dot)}")
         before, after = decode_context(key, request), decode_context(key, response.context)
         if self.settings.versions is Versions.VERSION_VECTOR:
-            seen = {self._owner(key, each) for each in dots_of(after)}
+            seen = {self._owner(key, seen_dot) for seen_dot in dots_of(after)}
             if not after.includes(before) or not seen <= self.histories[key, write]:
                 raise Violation(f"the context after {write} of {key} covers {sorted(seen)}")
         elif after != before.with_dot(*dot):
@@ -178,17 +178,16 @@ class Judge:
         primaries = copies
         if not settled or self.settings.quorum is Quorum.SLOPPY:
             primaries = sum(not replica.fallback for replica in response.served.replicas)
-        told = Acknowledged(at_ns, write, copies, primaries)
-        self.acknowledged.setdefault(key, []).append(told)
+        acknowledged = Acknowledged(at_ns, write, copies, primaries)
+        self.acknowledged.setdefault(key, []).append(acknowledged)
 
     def read(
         self, began_ns: int, now_ns: int, key: str, response: storage_pb2.GetResponse
     ) -> History:
-        """A read sees all that was acknowledged before, and its context covers what it saw.
+        """Check that a read sees all earlier acknowledged writes and that its context covers them.
 
-        With blocking repair and overlapping read quorums it sees all that earlier reads have seen.
-
-        Returns what the reader has read by it.
+        With blocking read repair and overlapping read quorums, reads must also be monotonic.
+        Returns the causal history of the read.
         """
         shown = [name_of(version) for version in response.versions]
         if len(set(shown)) != len(shown):
@@ -205,9 +204,9 @@ class Judge:
         readers = sum(not replica.fallback for replica in response.served.replicas)
         if not self.any_wiped:
             before = [
-                each.write
-                for each in self.acknowledged.get(key, [])
-                if each.at_ns < began_ns and each.primaries + readers > self.settings.n
+                ack.write
+                for ack in self.acknowledged.get(key, [])
+                if ack.at_ns < began_ns and ack.primaries + readers > self.settings.n
             ]
             self._all_visible(key, before, response.versions)
             if self._reads_are_monotonic():
@@ -223,43 +222,43 @@ class Judge:
         return blocking and 2 * settings.r > settings.n and settings.quorum is Quorum.STRICT
 
     def refusals_were_true(self) -> None:
-        """Nobody has ever seen a dot of a refused write."""
+        """Check that no refused write was ever assigned a visible dot."""
         for key, write in self.refusals:
             if self.ranks.get((key, write)):
-                raise Violation(f"{write} of {key} was refused, and took effect all the same")
+                raise Violation(f"{write} of {key} was refused, but took effect")
 
     def converged(self, key: str, replicas: Iterable[NodeId]) -> None:
-        """After repair all replicas hold the same."""
+        """Check that all replicas store the same versions."""
         for one, other in combinations(replicas, 2):
-            held, theirs = self._held(one, key), self._held(other, key)
-            if not held.same(theirs):
-                raise Violation(f"{one} and {other} differ in {key}: {held}, {theirs}")
+            stored, theirs = self._held(one, key), self._held(other, key)
+            if not stored.same(theirs):
+                raise Violation(f"{one} and {other} differ in {key}: {stored}, {theirs}")
 
     def equal(self, key: str, replicas: Iterable[NodeId]) -> bool:
-        """Tell whether all replicas hold the same."""
+        """Return whether all replicas store the same versions."""
         first, *others = (self._held(node, key) for node in replicas)
         return all(first.same(other) for other in others)
 
     def _held(self, node: NodeId, key: str) -> Siblings:
-        held = self.durable.get((node, key), EMPTY)
-        # One of them may not have heard yet that it may forget the key.
-        forgotten = self.settings.purge is not Purge.NEVER and held.is_deleted()
-        return EMPTY if forgotten else held
+        stored = self.durable.get((node, key), EMPTY)
+        # A replica may not have received the purge message yet.
+        forgotten = self.settings.purge is not Purge.NEVER and stored.is_deleted()
+        return EMPTY if forgotten else stored
 
     def nothing_is_lost(self, key: str, replicas: Iterable[NodeId]) -> None:
-        """What all disks say together has every acknowledged write or its successor.
+        """Check that the merge of all disks has every acknowledged write or a successor.
 
-        Fewer disks than W may have been lost: then a write that fewer copies were counted for (at
-        level ANY or ONE) may have been.
+        Up to W - 1 disks may have been wiped. In that case a write with fewer than W copies (level
+        ANY or ONE) may be lost.
         """
         merged = EMPTY
         rules = versioning(self.settings.versions)
-        held = [self.durable.get((node, key), EMPTY) for node in replicas]
-        held += [siblings for (_, name), siblings in self.standing.items() if name == key]
-        for siblings in held:
+        stored = [self.durable.get((node, key), EMPTY) for node in replicas]
+        stored += [siblings for (_, name), siblings in self.standing.items() if name == key]
+        for siblings in stored:
             merged = rules.merge(merged, siblings)
         least = self.settings.w if self.any_wiped else 1
-        writes = [each.write for each in self.acknowledged.get(key, []) if each.copies >= least]
+        writes = [ack.write for ack in self.acknowledged.get(key, []) if ack.copies >= least]
         self._all_visible(key, writes, merged.versions.values())
 
     def _all_visible(
@@ -275,7 +274,7 @@ class Judge:
         highest = max(map(_rank, versions), default=(0, ("", 0)))
         for write in [write for write in writes if write not in self.purged[key]]:
             if not self.settings.versions.keeps_siblings:
-                # A retried write may have two timestamps; at least the smaller one is promised.
+                # A retried write may have two timestamps; at least the smaller one is guaranteed.
                 if highest < min(self.ranks[key, write]):
                     raise Violation(f"{write} of {key} {why}, an older {shown} is shown")
             elif write not in seen:
@@ -302,7 +301,7 @@ class Judge:
 
     def _owner(self, key: str, dot: Dot) -> str:
         if (key, dot) not in self.owners:
-            raise Violation(f"nobody has written the dot {dot} of {key}")
+            raise Violation(f"no client has written the dot {dot} of {key}")
         return self.owners[key, dot]
 
     def _exactly_the_concurrent(self, node: NodeId, key: str, siblings: Siblings) -> None:
@@ -310,11 +309,11 @@ class Judge:
         read = NOTHING_READ.union(*(self.histories[key, write] - {write} for write in known))
         # A write with two dots may be read under one and stay under the other.
         expected = known - read - self.retried[key]
-        held = {name_of(version) for version in siblings.versions.values()} - self.retried[key]
+        stored = {name_of(version) for version in siblings.versions.values()} - self.retried[key]
         # Plain version vectors keep some that were read.
         plain = self.settings.versions is Versions.VERSION_VECTOR
-        if held != expected and not (plain and held > expected):
-            raise Violation(f"{node} holds {sorted(held)} of {key}, not {sorted(expected)}")
+        if stored != expected and not (plain and stored > expected):
+            raise Violation(f"{node} holds {sorted(stored)} of {key}, not {sorted(expected)}")
 
 
 def dots_of(vector: VersionVector) -> Iterator[Dot]:

@@ -135,7 +135,8 @@ class DynamoCore:
         self._node.observe(event_pb2.RoleChanged(role=event_pb2.ROLE_REPLICA))
         # Persist first: the lifetime must be durable before its request numbers leave the node.
         effects = [Persist([*writes]), *self.wake(now)]
-        self._leftovers.look()  # drops nothing yet: a restarted node begins with all its data
+        # This drops nothing yet: a restarted node begins with all its data.
+        self._leftovers.look()
         return effects
 
     def receive(self, now: Instant, sender: NodeId, message: Message) -> list[Effect]:

@@ -160,7 +160,8 @@ class DynamoInvariants:
             vector = vector.join(self._dropped.get((replica.node, body.key), NOTHING))
             assert any(vector.covers(*dot) for dot in dots), (
                 f"An acknowledged write is durable: {node} reported that {replica.node} stored "
-                f"write {_write(body.write_id)} of {body.key}, but it is not on that node's disk"
+                f"write {_write(body.write_id)} of {body.key}, "
+                "but it is not on that node's disk"
             )
 
     def _one_ring(self, node: NodeId, encoded: bytes) -> None:
@@ -182,8 +183,8 @@ class DynamoInvariants:
         before = self._contexts.get((write_id.client_id, write_id.sequence), NOTHING)
         after = decode_context(body.key, result.context)
         assert after.includes(before.forgetting(CONTEXT_HOLES_MAX)), (
-            f"Contexts only grow: the writer of {body.key} ({_write(write_id)}) had read {before}, "
-            f"but got back the context {after}"
+            f"Contexts only grow: the writer of {body.key} ({_write(write_id)}) "
+            f"had read {before}, but got back the context {after}"
         )
 
     def stopped(self, node: NodeId, wiped: bool) -> None:
@@ -203,7 +204,8 @@ class DynamoInvariants:
         for dot, version in before.versions.items():
             assert dot in after.versions or superseded.covers(*dot), (
                 f"Only superseded versions are dropped: {node} dropped "
-                f"{_dot(dot)} of {key} (write {_write(version.write_id)}), which no writer had read"
+                f"{_dot(dot)} of {key} (write {_write(version.write_id)}), "
+                "which no writer had read"
             )
 
     def _named(

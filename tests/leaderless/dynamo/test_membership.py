@@ -289,9 +289,8 @@ def test_stale_ring_is_refused_and_refreshed() -> None:
     sends = [effect for effect in core.flush(cluster.instant("n1")) if isinstance(effect, Send)]
     answers = [effect.message for effect in sends if effect.to == "n4"]
     assert all(isinstance(message, dynamo_pb2.DynamoMessage) for message in answers)
-    assert [message.movement.ring.epoch for message in answers if message.HasField("movement")] == [
-        2
-    ]  # type: ignore[attr-defined]
+    epochs = [message.movement.ring.epoch for message in answers if message.HasField("movement")]  # type: ignore[attr-defined]
+    assert epochs == [2]
     assert not any(message.batch.stored for message in answers)  # type: ignore[attr-defined]
     assert cluster.counters("n1")["stale_rings_refused"] > 0
     cluster.run(500 * MS)

@@ -151,13 +151,13 @@ PLANTED = [
     transfers("loses_decisions", 1, "transfer", "money"),
     PlantedBug(
         "tests.support.faulty.planted_dynamo:repair_overwrites",
-        ("What a replica has seen only grows",),
+        ("Version vectors only grow",),
         10,
     ),
     PlantedBug("tests.support.faulty.planted_dynamo:loses_contexts", ("Contexts only grow",), 1),
     PlantedBug(
         "tests.support.faulty.planted_dynamo:forgets_its_incarnation",
-        ("A dot names one write",),
+        ("A dot identifies one write",),
         20,
         limits={"fault_kinds": ["kill", "pause", "partition", "wipe"]},
     ),

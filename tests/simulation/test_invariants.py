@@ -42,7 +42,7 @@ def scenario(backend: str) -> dict[str, Any]:
         ("raft:forgets_its_term", ("Terms do not go back", "Votes are durable")),
         (
             "dynamo:keeps_one_of_two",
-            ("A version goes only when a write that had read it comes",),
+            ("Only superseded versions are dropped",),
         ),
         ("dynamo:sends_before_it_persists", ("An acknowledged write is durable",)),
     ],

@@ -331,7 +331,7 @@ def test_paxos_state_moves_with_its_key() -> None:
     ("body", "message"),
     [
         (replace_member("n1", "n2"), "n2 is already a member, so it cannot replace n1"),
-        (remove("n9"), "'n9' is no member"),
+        (remove("n9"), "'n9' is not a member"),
         (replace_member("n1", ""), "needs the name of the joining node"),
     ],
 )

@@ -8,17 +8,17 @@ import pytest
 if TYPE_CHECKING:
     from replication.testing import Cluster
 
-IDLE_MAX = 2  # idle clusters with other configurations that are kept running
+IDLE_CLUSTERS_MAX = 2  # idle clusters with other configurations that are kept running
 
 
-class _Clusters:
+class _ClusterPool:
     """The cluster pool of a pytest session. Each cluster is used by one test at a time."""
 
     def __init__(self) -> None:
-        self._free: list[tuple[object, Cluster]] = []  # most recently used last
-        self._used: list[tuple[object, Cluster]] = []
+        self._idle: list[tuple[object, Cluster]] = []  # most recently used last
+        self._in_use: list[tuple[object, Cluster]] = []
 
-    def get(
+    def acquire(
         self, item: pytest.Item, system: str, nodes: int, load: Any, settings: dict[str, Any]
     ) -> "Cluster":
         """Return a cluster with this configuration, with its data reset and all nodes up."""
@@ -26,72 +26,73 @@ class _Clusters:
         from replication.testing import Cluster
 
         config = (system, nodes, sorted(settings.items()))
-        for free_config, cluster in reversed(self._free):
-            if free_config == config:
-                self._free.remove((free_config, cluster))
-                self._used.append((free_config, cluster))
+        for idle_config, cluster in reversed(self._idle):
+            if idle_config == config:
+                self._idle.remove((idle_config, cluster))
+                self._in_use.append((idle_config, cluster))
                 try:
                     cluster.renew(load)
                 except ConfigError:
                     raise
                 except ReplicationError as error:  # it did not survive the previous test
-                    message = f"{system} was started anew, since the one before could not go on"
+                    message = f"{system} was restarted because the previous cluster failed"
                     item.add_report_section("setup", "replicated", f"{message}: {error}")
-                    self._used.pop()
+                    self._in_use.pop()
                     cluster.stop()
                     break
                 return cluster
-        while len(self._free) > IDLE_MAX:
-            self._free.pop(0)[1].stop()
+        while len(self._idle) > IDLE_CLUSTERS_MAX:
+            self._idle.pop(0)[1].stop()
         cluster = Cluster(system, nodes, load, **settings)
         cluster.start()
-        self._used.append((config, cluster))
+        self._in_use.append((config, cluster))
         return cluster
 
-    def used(self) -> "list[Cluster]":
+    def clusters_in_use(self) -> "list[Cluster]":
         """Return the clusters of the current test."""
-        return [cluster for _, cluster in self._used]
+        return [cluster for _, cluster in self._in_use]
 
     def release(self) -> None:
         """Return the current test's clusters to the pool."""
-        self._free += self._used
-        self._used = []
+        self._idle += self._in_use
+        self._in_use = []
 
     def close(self) -> None:
-        for _, cluster in (*self._used, *self._free):
+        for _, cluster in (*self._in_use, *self._idle):
             cluster.stop()
 
 
 @pytest.fixture(scope="session")
-def _clusters() -> Generator[_Clusters]:
-    clusters = _Clusters()
+def _clusters() -> Generator[_ClusterPool]:
+    clusters = _ClusterPool()
     yield clusters
     clusters.close()
 
 
-_USED = pytest.StashKey[_Clusters]()
+_POOL_KEY = pytest.StashKey[_ClusterPool]()
 
 
 @pytest.fixture
 def replicated(
-    request: pytest.FixtureRequest, _clusters: _Clusters
+    request: pytest.FixtureRequest, _clusters: _ClusterPool
 ) -> "Generator[Callable[..., Cluster]]":
-    """Return ``replicated(system, nodes=3, load=None, **settings)``: a real database cluster.
+    """Return ``replicated(system, nodes=3, load=None, **settings)``, a running cluster.
 
-    See ``replication.testing.Cluster``. It starts empty, or with the data of the script ``load``.
+    ``system`` is a real database or a built-in protocol; see ``replication.testing.Cluster``. The
+    cluster starts empty, or with the data of the script ``load``.
     """
     from replication.errors import ReplicationError
 
-    def get(system: str, nodes: int = 3, load: Any = None, **settings: Any) -> "Cluster":
+    def get_cluster(system: str, nodes: int = 3, load: Any = None, **settings: Any) -> "Cluster":
         problem = ""
         try:
-            return _clusters.get(request.node, system, nodes, load, settings)
+            return _clusters.acquire(request.node, system, nodes, load, settings)
         except ReplicationError as error:
             problem = str(error)
         pytest.fail(problem, pytrace=False)
 
-    request.node.stash[_USED] = _clusters
-    yield get
+    request.node.stash[_POOL_KEY] = _clusters
+    yield get_cluster
     _clusters.release()
 
 
@@ -101,8 +102,8 @@ def pytest_runtest_makereport(
 ) -> Generator[None, pytest.TestReport, pytest.TestReport]:
     """Add the timeline of each cluster to the report of a failed test."""
     report = yield
-    clusters = item.stash.get(_USED, None)
+    clusters = item.stash.get(_POOL_KEY, None)
     if report.when == "call" and report.failed and clusters is not None:
-        for cluster in clusters.used():
-            report.sections.append((f"what happened to {cluster.system}", cluster.timeline))
+        for cluster in clusters.clusters_in_use():
+            report.sections.append((f"timeline of {cluster.system}", cluster.timeline))
     return report

@@ -1,4 +1,4 @@
-"""A real database cluster with fault injection, for testing applications.
+"""A cluster of a real database or a built-in protocol, with fault injection for tests.
 
     from replication.testing import Cluster
 
@@ -20,7 +20,8 @@ from typing import TYPE_CHECKING, Any
 from replication.errors import ConfigError, ReplicationError
 
 if TYPE_CHECKING:
-    from replication.engines.service.client import Kept
+    from replication.service.launcher import DaemonHandle
+    from replication.service.messages import Action
 
 LEADER = "leader"
 
@@ -60,7 +61,7 @@ class Fault:
 
 
 class Cluster:
-    """A cluster of a real database that runs for the duration of its ``with`` block."""
+    """A cluster of a real database or a built-in protocol, running for its ``with`` block."""
 
     def __init__(
         self, system: str, nodes: int = 3, load: str | Path | None = None, **settings: Any
@@ -70,11 +71,11 @@ class Cluster:
         ``load`` is a script file that creates the initial data.
         """
         self.system = system
-        self._size = nodes
-        self._load = load
+        self._node_count = nodes
+        self._script_path = load
         self._settings: Mapping[str, Any] = settings
-        self._kept: Kept | None = None
-        self._name = ""  # database name, if the system has several databases
+        self._daemon: DaemonHandle | None = None
+        self._database = ""  # database name, if the system has several databases
 
     def __enter__(self) -> "Cluster":
         self.start()
@@ -86,41 +87,48 @@ class Cluster:
         error: BaseException | None,
         trace: TracebackType | None,
     ) -> None:
-        if error is not None and self._kept is not None:
-            error.add_note(f"What happened to {self.system}:\n{self.timeline}")
+        if error is not None and self._daemon is not None:
+            error.add_note(f"Timeline of {self.system}:\n{self.timeline}")
         self.stop()
 
     def start(self) -> None:
         """Start the cluster; return when it serves."""
-        from replication.engines.service import client
+        from replication.service import launcher
 
-        if self._kept is not None:
-            raise ConfigError([f"{self.system} is up already, expected no `with` around it"])
-        self._kept = client.start(self.system, self._size, self._settings)
+        if self._daemon is not None:
+            raise ConfigError(
+                [f"{self.system} is already running; do not start it again with `with`"]
+            )
+        self._daemon = launcher.start_temporary(self.system, self._node_count, self._settings)
         try:
-            self.renew(self._load)
+            self.renew(self._script_path)
         except BaseException:
             self.stop()
             raise
 
     def stop(self) -> None:
         """Stop the cluster and delete its data."""
-        from replication.engines.service import client
+        from replication.service import launcher
 
-        if self._kept is not None:
-            client.stop(self._kept)
-            self._kept = None
+        if self._daemon is not None:
+            launcher.stop_temporary(self._daemon)
+            self._daemon = None
 
-    def _ask(self, do: str, *nodes: str, **more: str) -> Any:
-        from replication.engines.service import client
+    def _request(
+        self, action: "Action", *nodes: str, trigger_text: str = "", script: str = ""
+    ) -> Any:
+        """Send a request to the cluster's daemon and return the result."""
+        from replication.service.control import send_request
+        from replication.service.messages import Request
 
-        return client.ask(self._up.folder, do, nodes, **more)
+        request = Request(action, list(nodes), trigger_text, script)
+        return send_request(self._running_daemon.folder, request, object)
 
     @property
-    def _up(self) -> "Kept":
-        if self._kept is None:
-            raise ConfigError([f"{self.system} is not up: use it as `with Cluster(...) as db`"])
-        return self._kept
+    def _running_daemon(self) -> "DaemonHandle":
+        if self._daemon is None:
+            raise ConfigError([f"{self.system} is not running; use `with Cluster(...) as db`"])
+        return self._daemon
 
     def renew(self, load: str | Path | None = None) -> None:
         """Heal all faults and delete all data, for example before the next test."""
@@ -128,50 +136,58 @@ class Cluster:
             script = "" if load is None else Path(load).read_text()
         except OSError as error:
             raise ConfigError([f"load: {load}: {error.strerror}"]) from None
-        self._name = self._ask("renew", script=script)
+        self._database = self._request("reset", script=script)
 
     # Addresses.
 
     @property
     def url(self) -> str:
-        """An address that routes each new connection to the current leader."""
-        return self._up.url(name=self._name)
+        """An address that routes each new connection to the current leader.
+
+        It is the driver's URL for a real database, and a gRPC target for a built-in protocol.
+        Without a leader, it leads to a node that is up.
+        """
+        return self._running_daemon.url(database=self._database)
 
     def url_of(self, node: str) -> str:
         """Return the address of one node."""
-        self._want(node)
-        return self._up.url(node, self._name)
+        self._check_node(node)
+        return self._running_daemon.url(node, self._database)
 
-    def _want(self, node: str) -> None:
+    def _check_node(self, node: str) -> None:
         if node not in self.nodes:
-            raise ConfigError([f"no node {node!r}; there is {', '.join(self.nodes)}"])
+            raise ConfigError([f"unknown node {node!r}; the nodes are {', '.join(self.nodes)}"])
 
     @property
     def nodes(self) -> list[str]:
         """The names of the nodes."""
-        return [name for name in self._up.hosts if name != LEADER]
+        return [name for name in self._running_daemon.hosts if name != LEADER]
 
     @property
     def hosts(self) -> list[tuple[str, int]]:
         """Host and port of each node, for drivers that find the leader by themselves."""
-        return [(self._up.hosts[node], self._up.ports[0]) for node in self.nodes]
+        return [
+            (self._running_daemon.hosts[node], self._running_daemon.ports[0]) for node in self.nodes
+        ]
 
     @property
     def sentinels(self) -> list[tuple[str, int]]:
-        """Host and port of each Sentinel of Redis; they call the master "all"."""
+        """Host and port of each Sentinel of Redis; the master is named "all"."""
         if self.system != "redis":
-            raise ConfigError([f"{self.system} has no Sentinels"])
-        return [(self._up.hosts[node], self._up.ports[1]) for node in self.nodes]
+            raise ConfigError([f"{self.system} has no Sentinels; only redis does"])
+        return [
+            (self._running_daemon.hosts[node], self._running_daemon.ports[1]) for node in self.nodes
+        ]
 
     @property
     def database(self) -> str:
         """The database name, or "" if the system has only one database."""
-        return self._name
+        return self._database
 
     @property
     def leader(self) -> str:
         """The name of the leader, or "" if there is none."""
-        return str(self._ask("leader"))
+        return str(self._request("leader"))
 
     @property
     def follower(self) -> str:
@@ -187,31 +203,37 @@ class Cluster:
         With ``at``, a node is killed right after it has executed the first request that contains
         this text, such as "COMMIT". The application gets no response to that request.
         """
-        return self._strike("kill", nodes, at=at)
+        return self._inject("kill", nodes, trigger_text=at)
 
     def pause(self, *nodes: str) -> Fault:
         """Suspend nodes, by default the leader; their connections stay open."""
-        return self._strike("pause", nodes)
+        return self._inject("pause", nodes)
 
-    def cut(self, *nodes: str) -> Fault:
+    def partition(self, *nodes: str) -> Fault:
         """Partition nodes, by default the leader, from the others; applications still reach all.
 
-        ``cut("clients")`` isolates applications from all nodes instead.
+        ``partition("clients")`` isolates applications from all nodes instead.
         """
-        return self._strike("cut", nodes)
+        return self._inject("partition", nodes)
 
-    def _strike(self, do: str, nodes: tuple[str, ...], **more: str) -> Fault:
-        self._ask(do, *(nodes or (LEADER,)), **more)
+    cut = partition  # the name in earlier releases
+
+    def _inject(self, action: "Action", nodes: tuple[str, ...], trigger_text: str = "") -> Fault:
+        self._request(action, *(nodes or (LEADER,)), trigger_text=trigger_text)
         return Fault(self)
+
+    def restart(self, *nodes: str) -> None:
+        """Start killed nodes again, by default all of them. Other faults stay in effect."""
+        self._request("start", *nodes)
 
     def heal(self) -> None:
         """Heal all faults; return when all nodes serve. A dead leader is replaced first."""
-        self._ask("heal")
+        self._request("heal")
 
     @property
     def timeline(self) -> str:
         """Cluster events and application activity since the start or the last ``renew``."""
         try:
-            return "\n".join(self._ask("told"))
+            return "\n".join(self._request("timeline"))
         except ReplicationError as error:  # the cluster is gone, so report that instead
             return str(error)

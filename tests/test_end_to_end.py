@@ -242,6 +242,6 @@ def test_a_corrupt_store_stops_its_node_and_fails_the_run(tmp_path: Path) -> Non
             file.write(bytes([byte ^ 0xFF]))
         _, err = process.communicate(timeout=120)
     assert process.returncode == ExitCode.BROKEN, err
-    assert "node n2 ended by exit code 74 (DATA_LOSS)" in err
+    assert "node n2 exited with code 74 (DATA_LOSS)" in err
     assert "DATA_LOSS" in (node / "node.log").read_text()
     assert not cluster_processes(tmp_path)

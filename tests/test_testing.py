@@ -1,29 +1,35 @@
-"""Real databases in the tests of other programs, as their authors meet them."""
+"""``replication.testing`` and the pytest fixture, as application developers use them."""
 
 import asyncio
+import re
 import resource
 import socket
 import subprocess
 import sys
 import time
+import uuid
+from collections.abc import Callable
 from contextlib import ExitStack
 from pathlib import Path
 from typing import Any, ClassVar
 from unittest.mock import Mock
 
+import grpc
 import pytest
 
 from leader.etcd import Etcd
 from replication import testing
 from replication.cluster.process import process_state
-from replication.engines.service import client as kept
 from replication.errors import ConfigError, ReplicationError
-from replication.pytest_plugin import IDLE_MAX, _Clusters
+from replication.pytest_plugin import IDLE_CLUSTERS_MAX, _ClusterPool
+from replication.service import launcher
 from replication.testing import Cluster
+from replication.v1 import storage_pb2, storage_pb2_grpc
 from tests.support.harness.databases import place_of
 from tests.support.harness.shell import Shell
 
 FEW_FILES = 256
+GRPC_OPTIONS = (("grpc.enable_http_proxy", 0), ("grpc.use_local_subchannel_pool", 1))
 SUITE = """
 import urllib.request, json, base64, pytest
 
@@ -58,20 +64,20 @@ def run_suite(folder: Path, text: str) -> str:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_a_failed_test_tells_what_happened_to_its_database(tmp_path: Path) -> None:
+def test_a_failed_test_shows_the_timeline_of_its_database(tmp_path: Path) -> None:
     place_of("etcd")
-    told = run_suite(tmp_path, SUITE)
-    assert "2 failed, 2 passed" in told
-    assert "what happened to etcd" in told
-    assert "led and was killed at 0.0 s" in told
-    assert "unknown backend" in told or "etcdd" in told
-    assert "Traceback" not in told
+    output = run_suite(tmp_path, SUITE)
+    assert "2 failed, 2 passed" in output
+    assert "timeline of etcd" in output
+    assert re.search(r"Leader n. was killed at 0\.0 s", output)
+    assert "unknown backend" in output or "etcdd" in output
+    assert "Traceback" not in output
 
 
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_a_commit_takes_effect_and_nobody_hears_of_it(tmp_path: Path) -> None:
+def test_a_commit_takes_effect_although_its_response_is_lost(tmp_path: Path) -> None:
     place_of("postgresql")
     import asyncpg
 
@@ -89,7 +95,7 @@ def test_a_commit_takes_effect_and_nobody_hears_of_it(tmp_path: Path) -> None:
     async def orders(url: str) -> list[Any]:
         db = await asyncpg.connect(url)
         try:
-            return [each["item"] for each in await db.fetch("SELECT item FROM orders")]
+            return [row["item"] for row in await db.fetch("SELECT item FROM orders")]
         finally:
             await db.close()
 
@@ -97,10 +103,10 @@ def test_a_commit_takes_effect_and_nobody_hears_of_it(tmp_path: Path) -> None:
         with db.kill("leader", at="COMMIT"), pytest.raises(asyncpg.PostgresConnectionError):
             asyncio.run(order(db.url, "tea"))
         assert asyncio.run(orders(db.url)) == ["tea"]
-        assert "when it had done COMMIT and your program had not heard of it" in db.timeline
+        assert "after executing COMMIT, before your application got the response" in db.timeline
         db.renew(schema)
         assert asyncio.run(orders(db.url)) == []
-        with pytest.raises(ConfigError, match="never asked for COMMIT"), db.kill(at="COMMIT"):
+        with pytest.raises(ConfigError, match="contains COMMIT"), db.kill(at="COMMIT"):
             asyncio.run(orders(db.url))
         schema.write_text("CREATE TABLE orders (item text); SELECT 1 / 0;")
         with pytest.raises(ConfigError, match=r"load: psql on n.: .*division by zero"):
@@ -110,7 +116,7 @@ def test_a_commit_takes_effect_and_nobody_hears_of_it(tmp_path: Path) -> None:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_sentinels_name_a_master_that_programs_reach() -> None:
+def test_sentinels_advertise_a_master_that_applications_can_reach() -> None:
     place_of("redis")
     from redis.sentinel import Sentinel
 
@@ -151,12 +157,12 @@ def test_zookeeper_forgets_everything_between_two_tests() -> None:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_a_cluster_without_a_leader_is_struck_by_name() -> None:
+def test_faults_target_the_nodes_of_a_leaderless_database_by_name() -> None:
     place_of("galera")
     import pymysql
 
     with Cluster("galera") as db:
-        with pytest.raises(ConfigError, match="MariaDB Galera has no leader; there is n1, n2, n3"):
+        with pytest.raises(ConfigError, match="Galera has no leader; the nodes are n1, n2, n3"):
             db.kill("leader")
         with db.kill("n1"):
             host, port = db.url.partition("@")[2].partition("/")[0].split(":")
@@ -167,16 +173,16 @@ def test_a_cluster_without_a_leader_is_struck_by_name() -> None:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_more_clients_come_than_a_process_usually_has_files() -> None:
+def test_the_proxy_serves_more_clients_than_the_default_file_limit() -> None:
     place_of("redis")
     before = resource.getrlimit(resource.RLIMIT_NOFILE)
-    with ExitStack() as ending:
+    with ExitStack() as cleanup:
         resource.setrlimit(resource.RLIMIT_NOFILE, (FEW_FILES, before[1]))
-        ending.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
-        db = ending.enter_context(Cluster("redis"))
+        cleanup.callback(resource.setrlimit, resource.RLIMIT_NOFILE, before)
+        db = cleanup.enter_context(Cluster("redis"))
         resource.setrlimit(resource.RLIMIT_NOFILE, before)
         for _ in range(FEW_FILES):
-            client = ending.enter_context(socket.create_connection(db.hosts[0], timeout=10))
+            client = cleanup.enter_context(socket.create_connection(db.hosts[0], timeout=10))
             client.sendall(b"PING\r\n")
             assert client.recv(100) == b"+PONG\r\n"
 
@@ -184,12 +190,14 @@ def test_more_clients_come_than_a_process_usually_has_files() -> None:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_nothing_stays_of_a_test_that_was_killed(tmp_path: Path) -> None:
-    place_of("etcd")
-    code = """
+@pytest.mark.parametrize("system", ["etcd", "raft"])
+def test_a_killed_test_leaves_no_process_and_no_folder(system: str) -> None:
+    if system == "etcd":
+        place_of(system)
+    code = f"""
 from replication.testing import Cluster
-with Cluster("etcd") as db:
-    print(db._up.pid, db._up.folder, flush=True)
+with Cluster({system!r}) as db:
+    print(db._running_daemon.pid, db._running_daemon.folder, flush=True)
     input()
 """
     process = subprocess.Popen(
@@ -208,7 +216,7 @@ with Cluster("etcd") as db:
 @pytest.mark.engines
 @pytest.mark.processes
 @pytest.mark.long
-def test_a_database_is_up_for_every_program_and_struck_by_hand(tmp_path: Path) -> None:
+def test_the_command_line_starts_a_database_and_injects_faults(tmp_path: Path) -> None:
     place_of("etcd")
     shell = Shell(tmp_path / "runs")
     started = shell.output("up etcd").splitlines()
@@ -218,23 +226,90 @@ def test_a_database_is_up_for_every_program_and_struck_by_hand(tmp_path: Path) -
         assert "stop it first" in shell("up etcd").stderr
         assert shell.output("kv put color blue").startswith("ok by n")
         killed = shell.output("fault kill leader").split()[0]
-        assert f" {killed}    does not answer" in shell.output("status")
+        assert f" {killed}    not responding" in shell.output("status")
         assert shell.output("kv get color --timeout 20") == "blue"
-        assert f"{killed} runs again" in shell.output("fault heal")
-        assert shell("fault start").stderr.strip() == "all nodes run"
+        assert f"{killed} was restarted" in shell.output("fault heal")
+        assert shell("fault start").stderr.strip() == "all nodes are already running"
         paused = shell.output("fault pause leader").split()[0]
-        assert shell.output(f"fault resume {paused}") == f"{paused} goes on"
-        shell.output("fault heal")  # it may lead still, and nobody waits for another one
+        assert shell.output(f"fault resume {paused}") == f"{paused} was resumed"
+        shell.output("fault heal")  # it may still be the leader, so no failover is awaited
         assert shell("kv delete color").exit_code == 2
     finally:
         assert shell.output("down") == "etcd is down"
     assert not list((tmp_path / "runs/up/etcd").glob("n*/data"))
 
 
-class Held:
-    """What the fixture keeps, without a database."""
+def put(target: str, key: str, value: bytes, timeout_s: float = 10) -> None:
+    """Write a key through a new gRPC connection."""
+    write_id = storage_pb2.WriteId(client_id=uuid.uuid4().hex, sequence=1)
+    request = storage_pb2.PutRequest(key=key, value=value, write_id=write_id)
+    with grpc.insecure_channel(target, GRPC_OPTIONS) as channel:
+        storage_pb2_grpc.StorageServiceStub(channel).Put(request, timeout=timeout_s)
 
-    up: ClassVar[list["Held"]] = []
+
+def get_values(target: str, key: str) -> list[bytes]:
+    """Read a key through a new gRPC connection."""
+    with grpc.insecure_channel(target, GRPC_OPTIONS) as channel:
+        stub = storage_pb2_grpc.StorageServiceStub(channel)
+        response = stub.Get(storage_pb2.GetRequest(key=key), timeout=10)
+    return [version.value for version in response.versions]
+
+
+@pytest.mark.processes
+@pytest.mark.long
+def test_raft_fails_over_behind_one_address_and_is_empty_for_the_next_test() -> None:
+    with Cluster("raft") as db:
+        put(db.url, "color", b"blue")
+        for inject in (db.kill, db.pause, db.partition, db.cut):
+            before = db.leader
+            with inject("leader"):
+                pass
+            assert db.leader != before
+            assert get_values(db.url, "color") == [b"blue"]
+        with db.kill("leader", at="cart"), pytest.raises(grpc.RpcError):
+            put(db.url, "cart", b"tea")
+        assert get_values(db.url, "cart") == [b"tea"], "only the response was lost"
+        with db.partition("clients"), pytest.raises(grpc.RpcError):
+            put(db.url, "color", b"red", timeout_s=0.2)
+        assert re.search(r"Leader n. was paused at .*; n. took over at", db.timeline)
+        hosted_files = db._running_daemon.folder / "n1" / "hosted"  # as raftos has
+        hosted_files.mkdir()
+        db.renew()
+        assert not hosted_files.exists()
+        assert get_values(db.url, "color") == []
+        assert "was paused" not in db.timeline
+
+
+@pytest.mark.processes
+@pytest.mark.long
+def test_dynamo_serves_the_fixture_and_rejects_what_does_not_apply(
+    replicated: Callable[..., Cluster], tmp_path: Path
+) -> None:
+    db = replicated("dynamo", w=2, r=2)
+    assert db.leader == ""
+    with db.kill("n1"):
+        put(db.url, "cart", b"tea")
+        with pytest.raises(grpc.RpcError):
+            get_values(db.url_of("n1"), "cart")
+        db.restart()
+        assert "n1 was restarted" in db.timeline
+    assert get_values(db.url_of("n1"), "cart") == [b"tea"]
+    script = tmp_path / "schema.sql"
+    script.write_text("SELECT 1;")
+    for call, message in (
+        (db.kill, "Dynamo has no leader; the nodes are n1, n2, n3"),
+        (lambda: db.restart("n2"), "n2 is already running"),
+        (lambda: db.renew(script), "load: Dynamo does not support loading a script"),
+        (lambda: db.sentinels, "dynamo has no Sentinels"),
+    ):
+        with pytest.raises(ConfigError, match=message):
+            call()
+
+
+class FakeCluster:
+    """A stand-in for ``Cluster`` that starts no process."""
+
+    up: ClassVar[list["FakeCluster"]] = []
 
     def __init__(self, system: str, nodes: int, load: object, **settings: object) -> None:
         self.system = system
@@ -253,15 +328,15 @@ class Held:
         self.up.remove(self)
 
 
-def test_clusters_go_from_test_to_test_unless_they_are_broken(
+def test_clusters_are_reused_between_tests_unless_they_are_broken(
     monkeypatch: pytest.MonkeyPatch, request: pytest.FixtureRequest
 ) -> None:
-    monkeypatch.setattr(testing, "Cluster", Held)
-    monkeypatch.setattr(Held, "up", [])
-    clusters = _Clusters()
+    monkeypatch.setattr(testing, "Cluster", FakeCluster)
+    monkeypatch.setattr(FakeCluster, "up", [])
+    clusters = _ClusterPool()
 
     def get(system: str, nodes: int = 3, **settings: object) -> Any:
-        return clusters.get(request.node, system, nodes, None, settings)
+        return clusters.acquire(request.node, system, nodes, None, settings)
 
     first, second = get("etcd"), get("etcd")
     assert first is not second
@@ -277,42 +352,43 @@ def test_clusters_go_from_test_to_test_unless_they_are_broken(
     for system in ("redis", "galera", "zookeeper", "postgresql"):
         get(system)
         clusters.release()
-    assert len(Held.up) <= IDLE_MAX + 1, "memory has an end"
+    assert len(FakeCluster.up) <= IDLE_CLUSTERS_MAX + 1, "the pool is bounded"
     clusters.close()
-    assert not Held.up
+    assert not FakeCluster.up
 
 
 def test_a_cluster_that_is_gone_hides_no_error_and_leaves_nothing(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
     cluster = Cluster("etcd")
-    cluster._kept = kept.Kept(tmp_path / "gone", Etcd, {}, [], 0)
+    cluster._daemon = launcher.DaemonHandle(tmp_path / "gone", Etcd, {}, [], 0)
     monkeypatch.setattr(cluster, "start", lambda: None)
     stop = Mock()
-    monkeypatch.setattr(kept, "stop", stop)
+    monkeypatch.setattr(launcher, "stop_temporary", stop)
     (tmp_path / "gone").mkdir()
     with pytest.raises(ZeroDivisionError) as caught, cluster:
         print(1 / 0)
-    assert f"the cluster in {tmp_path / 'gone'} is gone" in caught.value.__notes__[0]
+    assert f"the cluster in {tmp_path / 'gone'} is not running" in caught.value.__notes__[0]
     assert stop.called
 
 
 def test_a_cluster_that_is_up_is_not_started_again(tmp_path: Path) -> None:
-    """As ``with replicated("etcd")`` did: then the next test had one that was stopped."""
+    """``with replicated("etcd")`` would stop a cluster that the next test needs."""
     cluster = Cluster("etcd")
-    cluster._kept = kept.Kept(tmp_path, Etcd, {}, [], 0)
-    with pytest.raises(ConfigError, match="etcd is up already"):
+    cluster._daemon = launcher.DaemonHandle(tmp_path, Etcd, {}, [], 0)
+    with pytest.raises(ConfigError, match="etcd is already running"):
         cluster.start()
 
 
-def test_what_can_not_be_had_is_one_clear_line(tmp_path: Path) -> None:
-    for name, words in {
-        "raft": '"raft" is no database that can be started',
-        "raftos": '"raftos" is no database that can be started',
-    }.items():
-        with pytest.raises(ConfigError, match=words):
-            kept.usable(name, 3)
-    with pytest.raises(ConfigError, match="etcd is not up"):
+def test_an_unsupported_request_raises_a_clear_error(tmp_path: Path) -> None:
+    for cluster, message in (
+        (Cluster("node:leader:/bin/true"), "expected a built-in protocol or a database"),
+        (Cluster("raft", nodes=0), "nodes is 0, expected 1 to 51"),
+        (Cluster("dynamo", quorom="sloppy"), "quorom"),
+    ):
+        with pytest.raises(ConfigError, match=message):
+            cluster.start()
+    with pytest.raises(ConfigError, match="etcd is not running"):
         Cluster("etcd").url  # noqa: B018
     shell = Shell(tmp_path)
-    assert "--sync is for our own systems" in shell("up etcd --sync off").stderr
+    assert "--sync applies only to built-in protocols" in shell("up etcd --sync off").stderr

@@ -20,8 +20,8 @@ from replication.v1 import event_pb2
 if TYPE_CHECKING:
     from rich.table import Table
 
-    from replication.cluster.detached import Detached
     from replication.protocol import Backend
+    from replication.service.state import ClusterState
     from replication.v1.control_pb2 import NodeStatus, StatusResponse
 
 UP = "up"
@@ -32,16 +32,16 @@ WATCH_TIMEOUT_S = 0.3  # then a node counts as not answering
 NAME, NAME_WORDS = r"[A-Za-z0-9_][A-Za-z0-9._-]*", "letters, digits, dots, - and _"
 
 
-def find_cluster(runs: Path, name: str | None) -> "Detached":
+def find_cluster(runs: Path, name: str | None) -> "ClusterState":
     """Return the cluster of this name, or the only one that is up; raise ConfigError otherwise."""
     clusters = find_clusters(runs, name)
     if len(clusters) > 1:
         names = ", ".join(state.name for state in clusters)
-        raise ConfigError([f"several clusters are up: {names}; say which, by name"])
+        raise ConfigError([f"several clusters are up: {names}; specify one by name"])
     return clusters[0]
 
 
-def find_clusters(runs: Path, name: str | None) -> "list[Detached]":
+def find_clusters(runs: Path, name: str | None) -> "list[ClusterState]":
     """Return the cluster of this name, or all that are up; raise ConfigError if there is none."""
     alive = alive_clusters(runs)
     if not alive:
@@ -49,26 +49,30 @@ def find_clusters(runs: Path, name: str | None) -> "list[Detached]":
     matching = [state for state in alive if name in (None, state.name)]
     if not matching:
         names = ", ".join(state.name for state in alive)
-        raise ConfigError([f"no cluster {name!r} is up; there is {names}"])
+        raise ConfigError([f"no cluster named {name!r} is up; these are: {names}"])
     return matching
 
 
-def alive_clusters(runs: Path) -> "list[Detached]":
-    from replication.cluster.detached import list_states
+def alive_clusters(runs: Path) -> "list[ClusterState]":
+    from replication.service.state import list_states
 
-    return [state for state in list_states(runs / UP) if state.alive]
+    return [state for state in list_states(runs / UP) if state.is_alive]
 
 
 @click.command("up")
 @click.argument("backend")
-@click.option("--name", help="Name of the cluster; by default the backend's.")
+@click.option("--name", help="Name of the cluster; by default the name of the backend.")
 @click.option(
     "--nodes",
     type=click.IntRange(1, 51),
-    help=f"By default as before, or {NODES}; {DATABASE_NODES} of a real database.",
+    help=f"Number of nodes. Default: as last time, or {NODES} ({DATABASE_NODES} for databases).",
 )
 @click.option(
-    "--set", "overrides", multiple=True, metavar="SETTING=VALUE", help="See `replication settings`."
+    "--set",
+    "overrides",
+    multiple=True,
+    metavar="SETTING=VALUE",
+    help="Change a setting; `replication settings` lists them.",
 )
 @click.option(
     "--sync",
@@ -88,10 +92,10 @@ def up_command(
 ) -> None:
     """Start a cluster of BACKEND and keep it running.
 
-    BACKEND is one of `replication systems`, a model, or module:attribute. Its data stay in
-    runs/up/NAME for the next start, which reuses the number of nodes and the settings unless they
-    are given. A node whose data are corrupt stays down, and the command prints how to replace its
-    disk; the others serve if there are enough of them.
+    BACKEND is one of `replication systems`, a model, or module:attribute. A built-in protocol
+    keeps its data in runs/up/NAME for the next start, which reuses the number of nodes and the
+    settings unless they are given. A node whose data is corrupt stays down, and the command prints
+    how to rebuild it; the other nodes serve if there are enough of them.
 
     A real database starts empty, and `replication down` deletes its data. Any program on this
     machine can use it: the first address is a proxy to the current leader.
@@ -108,30 +112,30 @@ def up_command(
     leader  postgresql://lab@127.77.1.100:10432/postgres
     ...
     """
-    from replication.cluster.detached import how_to_replace, up
     from replication.cluster.launcher import ClusterSpec
     from replication.plan.model import BackendChoice
+    from replication.service.detached import describe_corrupt_node, start_protocol
 
     definition = load_backend(backend)
     name = name or definition.name.replace(":", "-")
     if definition.system is not None:
         raise ConfigError(
-            [f"up: {definition.title} is a program, expected one of ours or a database"]
+            [f"up: {definition.title} is a program, expected a built-in protocol or a database"]
         )
     if not re.fullmatch(NAME, name):  # it becomes the name of a folder
-        raise ConfigError([f'up: --name: "{name}" is no name, expected {NAME_WORDS}'])
+        raise ConfigError([f'up: --name: "{name}" is not a valid name, expected {NAME_WORDS}'])
     folder = runs / UP / name
     if definition.engine is not None:
         if sync != "always":
-            raise ConfigError(["up: --sync is for our own systems"])
+            raise ConfigError(["up: --sync applies only to built-in protocols"])
         _up_database(definition, name, nodes or DATABASE_NODES, overrides, folder)
         return
     nodes, settings = _as_before(definition, backend_path(backend), folder, nodes, overrides)
     promises = definition.promises(settings, nodes)
     if promises.election and folder.exists() and promises.election.failover_ns > SLOW_NS:
         seconds = promises.election.failover_ns / 1e9
-        click.echo(f"{name} was up before: it takes up to {seconds:g} s to replace its leader.")
-    state = up(
+        click.echo(f"{name} has existing data: electing a leader may take up to {seconds:g} s.")
+    state = start_protocol(
         name,
         ClusterSpec(
             nodes=tuple(f"n{number}" for number in range(1, nodes + 1)),
@@ -147,19 +151,19 @@ def up_command(
         if node in state.pids:
             click.echo(f"{node:4} {address}  pid {state.pids[node]}")
         else:
-            click.echo(how_to_replace(state, node), err=True)
+            click.echo(describe_corrupt_node(state, node), err=True)
 
 
 def _up_database(
     backend: "Backend", name: str, nodes: int, overrides: Sequence[str], folder: Path
 ) -> None:
-    from replication.engines.service import commands
     from replication.plan.load import apply_overrides
+    from replication.service.detached import start_database
 
     chosen, errors = apply_overrides({}, overrides)
     if errors:
         raise ConfigError([f"up: {problem}" for problem in errors])
-    state = commands.up(name, backend.name, nodes, chosen, folder)
+    state = start_database(name, backend.name, nodes, chosen, folder)
     click.echo(f"{name} is up: {nodes} nodes")
     click.echo(f"leader  {state.url}")
     for node, address in state.endpoints.items():
@@ -170,11 +174,11 @@ def _as_before(
     backend: "Backend", path: str, folder: Path, nodes: int | None, overrides: Sequence[str]
 ) -> tuple[int, Any]:
     """Return the number of nodes and the settings: as given, else as stored, else the defaults."""
-    from replication.cluster.detached import SPEC_FILE, read_spec
     from replication.host.config import build_settings
     from replication.plan.load import apply_overrides
     from replication.plan.problems import Problems
     from replication.plan.settings import read_settings, setting_names
+    from replication.service.state import SPEC_FILE, read_spec
 
     stored = read_spec(folder) if (folder / SPEC_FILE).exists() else None
     if stored is not None and stored.backend.path != path:
@@ -198,31 +202,33 @@ def _as_before(
 @click.option("--all", "everything", is_flag=True, help="Stop all clusters that are up.")
 @runs_option
 def down_command(name: str | None, everything: bool, runs: Path) -> None:
-    """Stop the cluster NAME and keep its data.
+    """Stop a running cluster.
 
-    NAME can be omitted if only one cluster is up.
+    A built-in protocol keeps its data for the next `replication up`. The data of a real database is
+    deleted. NAME can be omitted if only one cluster is up.
 
     \b
     $ replication down
     raft is down
     """
-    from replication.cluster.detached import down, list_states
+    from replication.service.detached import stop_cluster
+    from replication.service.state import list_states
 
     states = list_states(runs / UP) if everything else [find_cluster(runs, name)]
     for state in states:
-        outcome = "is down" if down(state) else "was gone already"
+        outcome = "is down" if stop_cluster(state) else "was already down"
         click.echo(f"{state.name} {outcome}")
 
 
 @click.command("status")
 @click.argument("name", required=False)
-@click.option("--watch", is_flag=True, help="Update until Ctrl-C.")
+@click.option("--watch", is_flag=True, help="Refresh the table until Ctrl-C.")
 @runs_option
 @format_option("text", "json")
 def status_command(name: str | None, watch: bool, runs: Path, output: str) -> None:
     """Show each node's view of a cluster.
 
-    Without NAME, all clusters that are up.
+    Without NAME, it shows all running clusters.
 
     \b
     $ replication status
@@ -232,15 +238,17 @@ def status_command(name: str | None, watch: bool, runs: Path, output: str) -> No
     n3    leader       1  n3           7        7  n2 4       3  4715
     ...
     """
+    from replication.service.detached import query_statuses
+
     if watch and output == "json":
-        raise ConfigError(["--watch shows a table, expected --format text with it"])
+        raise ConfigError(["--watch cannot be combined with --format json"])
     if watch:
         asyncio.run(_show_always(runs, name))
         return
     if output == "json":
         from google.protobuf.json_format import MessageToDict
 
-        statuses = asyncio.run(_statuses(find_cluster(runs, name)))
+        statuses = query_statuses(find_cluster(runs, name))
         record = {
             node: MessageToDict(answer, preserving_proto_field_name=True)
             for node, answer in statuses.items()
@@ -251,28 +259,7 @@ def status_command(name: str | None, watch: bool, runs: Path, output: str) -> No
 
     for state in find_clusters(runs, name):
         click.echo(f"{state.name} ({state.folder})")
-        Console().print(_table(state, asyncio.run(_statuses(state))))
-
-
-async def _statuses(state: "Detached") -> "dict[str, StatusResponse]":
-    from replication.cluster.control import Control
-
-    if state.url:
-        return await _told_by_keeper(state)
-
-    async with Control(state.endpoints, state.secret) as control:
-        return await control.statuses(state.endpoints)
-
-
-async def _told_by_keeper(state: "Detached") -> "dict[str, StatusResponse]":
-    from replication.system import NodeFailed
-
-    try:
-        from replication.engines.service import commands
-
-        return await asyncio.to_thread(commands.statuses, state)
-    except NodeFailed:  # the cluster daemon has just exited
-        return {}
+        Console().print(_table(state, query_statuses(state)))
 
 
 async def _show_always(runs: Path, name: str | None) -> None:
@@ -292,47 +279,32 @@ async def _show_always(runs: Path, name: str | None) -> None:
 
 async def watch(
     runs: Path, name: str | None
-) -> "AsyncGenerator[list[tuple[Detached, dict[str, StatusResponse]]]]":
+) -> "AsyncGenerator[list[tuple[ClusterState, dict[str, StatusResponse]]]]":
     """Poll the clusters that are up, and yield each with the statuses of its nodes."""
-    from replication.cluster.control import Control
+    from replication.service.detached import query_statuses
 
-    controls: dict[str, Control] = {}  # by secret, since a restarted cluster has a new one
-
-    async def look(state: "Detached") -> "dict[str, StatusResponse]":
-        if state.url:
-            return await _told_by_keeper(state)
-        control = controls.setdefault(state.secret, Control(state.endpoints, state.secret))
-        statuses = await control.statuses(state.endpoints, WATCH_TIMEOUT_S)
-        # A fresh connection finds a restarted node at once.
-        for node in state.endpoints.keys() - statuses.keys():
-            await control.forget(node)
-        return statuses
-
-    try:
-        while True:
-            up = [state for state in alive_clusters(runs) if name in (None, state.name)]
-            yield list(zip(up, await asyncio.gather(*map(look, up)), strict=True))
-            await asyncio.sleep(WATCH_SECONDS)
-    finally:
-        for control in controls.values():
-            await control.close()
+    while True:
+        up = [state for state in alive_clusters(runs) if name in (None, state.name)]
+        queries = (asyncio.to_thread(query_statuses, state, WATCH_TIMEOUT_S) for state in up)
+        yield list(zip(up, await asyncio.gather(*queries), strict=True))
+        await asyncio.sleep(WATCH_SECONDS)
 
 
-def _table(state: "Detached", statuses: "dict[str, StatusResponse]") -> "Table":
+def _table(state: "ClusterState", statuses: "dict[str, StatusResponse]") -> "Table":
     from rich.box import SIMPLE
     from rich.table import Table
 
     table = Table(box=SIMPLE, pad_edge=False, padding=(0, 1, 0, 0))
-    columns = _DATABASE_COLUMNS if state.url else _COLUMNS[state.family]
-    for title in ("node", *columns, "address" if state.url else "pid"):
+    columns = _DATABASE_COLUMNS if state.is_database else _COLUMNS[state.family]
+    for title in ("node", *columns, "address" if state.is_database else "pid"):
         table.add_column(title, no_wrap=title == "role")
     for node in state.endpoints:
         answer = statuses.get(node)
         if answer is None:
-            table.add_row(node, "does not answer")
+            table.add_row(node, "not responding")
         else:
             cells = [str(show(answer.status)) for show in columns.values()]
-            place = state.endpoints[node] if state.url else str(answer.host.pid)
+            place = state.endpoints[node] if state.is_database else str(answer.host.pid)
             table.add_row(node, *cells, place)
     return table
 
@@ -342,7 +314,7 @@ def _role(status: "NodeStatus") -> str:
 
 
 def _alive(status: "NodeStatus") -> str:
-    return f"{sum(peer.alive for peer in status.peers)} of {len(status.peers)} peers"
+    return f"{sum(peer.alive for peer in status.peers)} of {len(status.peers)}"
 
 
 def _behind(status: "NodeStatus") -> str:
@@ -350,7 +322,7 @@ def _behind(status: "NodeStatus") -> str:
     if status.role != event_pb2.ROLE_LEADER:
         return ""
     lags = [(peer.node, status.last_index - peer.match_index) for peer in status.peers]
-    return ", ".join(f"{node} {lag}" for node, lag in lags if lag > 0) or "nobody"
+    return ", ".join(f"{node} {lag}" for node, lag in lags if lag > 0) or "none"
 
 
 _COLUMNS: "dict[Family, dict[str, Callable[[NodeStatus], object]]]" = {
@@ -365,7 +337,7 @@ _COLUMNS: "dict[Family, dict[str, Callable[[NodeStatus], object]]]" = {
     },
     Family.LEADERLESS: {
         "role": _role,
-        "sees alive": _alive,
+        "peers alive": _alive,
         "keys": lambda status: status.keys,
     },
 }

@@ -1,38 +1,51 @@
-"""Manual fault injection into a running cluster, by the functions of ``cluster.detached``."""
+"""``replication fault``: manual fault injection into a running cluster, through its daemon."""
 
 from pathlib import Path
+from typing import TYPE_CHECKING
 
 import click
 
 from replication.cli.clusters import find_cluster
 from replication.cli.options import cluster_option, runs_option, together
 
+if TYPE_CHECKING:
+    from replication.service.messages import Action
 
-@click.group("fault")
+ALIASES = {"cut": "partition"}  # names in earlier releases, which the help does not list
+
+
+class _GroupWithAliases(click.Group):
+    """A command group that also accepts the names in ``ALIASES``."""
+
+    def get_command(self, ctx: click.Context, cmd_name: str) -> click.Command | None:
+        return super().get_command(ctx, ALIASES.get(cmd_name, cmd_name))
+
+
+@click.group("fault", cls=_GroupWithAliases)
 def fault_command() -> None:
     """Inject faults into a running cluster, and heal it. Real databases are supported too.
 
     NODE is a name, "leader" for the current leader, or "follower" for one of the others. Run
-    `replication status --watch` in another terminal to see how the others react.
+    `replication status --watch` in another terminal to see how the other nodes react.
 
     \b
     $ replication fault kill leader
-    n3 (pid 4715) is gone: SIGKILL
+    n3 (pid 4715) was killed
     $ replication kv put color green
     ok by n1, term 2, log index 9
     $ replication fault start
-    n3 (pid 4802) runs again
+    n3 (pid 4802) was restarted
     """
 
 
-_nodes = click.argument("nodes", nargs=-1, required=True, metavar="NODE...")
-_OF_NODES = {
-    "kill": """Kill nodes with SIGKILL, like a crash; their data stay.
+_nodes_argument = click.argument("nodes", nargs=-1, required=True, metavar="NODE...")
+_NODE_ACTION_HELP: "dict[Action, str]" = {
+    "kill": """Kill nodes with SIGKILL, like a crash; their data is kept.
 
     \b
     $ replication fault kill n1 n2
-    n1 (pid 4711) is gone: SIGKILL
-    n2 (pid 4713) is gone: SIGKILL
+    n1 (pid 4711) was killed
+    n2 (pid 4713) was killed
     """,
     "stop": """Shut nodes down gracefully, with SIGTERM.
 
@@ -41,73 +54,68 @@ _OF_NODES = {
 
     \b
     $ replication fault stop leader
-    n3 (pid 4715) has shut down: SIGTERM
+    n3 (pid 4715) was shut down
     """,
     "pause": """Pause nodes with SIGSTOP.
 
-    They do not notice it when they continue.
+    Their connections stay open. A resumed node does not know that it was paused.
 
     \b
     $ replication fault pause leader
-    n3 (pid 4715) stands still: SIGSTOP
+    n3 (pid 4715) was paused
     """,
-    "resume": """Let paused nodes continue.
+    "resume": """Resume paused nodes with SIGCONT.
 
     \b
     $ replication fault resume n3
-    n3 (pid 4715) runs: SIGCONT
+    n3 (pid 4715) was resumed
     """,
-    "cut": """Cut nodes off from all others, instead of an earlier cut.
+    "partition": """Partition nodes from the rest of the cluster.
 
-    Clients still reach every node: `replication kv put KEY VALUE --node NODE` asks one side. Nodes
-    that are down or paused do not learn of the cut, but those on the other side do.
+    It replaces any earlier partition, and also applies to nodes that restart or resume later.
+    Clients still reach every node: `replication kv put KEY VALUE --node NODE` writes to one side.
+    For a real database, `partition clients` isolates all applications from the nodes instead.
 
     \b
-    $ replication fault cut leader n2
-    n3, n2 cut off from n1, n4, n5; told n1, n2, n3, n4, n5
+    $ replication fault partition leader n2
+    n3, n2 partitioned from n1, n4, n5
     """,
 }
-_OF_ALL = {
-    "start": """Start all nodes that are down.
+_CLUSTER_ACTION_HELP: "dict[Action, str]" = {
+    "start": """Restart all nodes that are down.
 
     \b
     $ replication fault start
-    n3 (pid 4802) runs again
+    n3 (pid 4802) was restarted
     """,
     "heal": """Undo all faults.
 
-    Paused nodes continue, dead ones are started, and cuts are removed.
+    It removes the partition, resumes paused nodes, restarts those that are down, and waits until
+    all nodes are serving.
 
     \b
     $ replication fault heal
-    n3 (pid 4802) runs again
-    no links are cut; told n1, n2, n3, n4, n5
+    the network partition was healed
+    n3 (pid 4802) was restarted
+    all nodes are serving
     """,
 }
 
 
-def _add(name: str, words: str, *, of_nodes: bool) -> None:
-    """Add the subcommand ``name``, with ``words`` as its help text."""
+def _add_subcommand(action: "Action", help_text: str, *, takes_nodes: bool) -> None:
+    """Add the subcommand that sends ``action`` to the cluster daemon."""
 
-    def strike(cluster: str | None, runs: Path, nodes: tuple[str, ...] = ()) -> None:
-        from replication.cluster import detached
+    def run_action(cluster: str | None, runs: Path, nodes: tuple[str, ...] = ()) -> None:
+        from replication.service.detached import run_fault_action
 
-        state = find_cluster(runs, cluster)
-        if state.url:
-            from replication.engines.service import commands
-
-            lines = commands.strike(state, name, nodes)
-        else:
-            targets = [detached.resolve(state, nodes)] if of_nodes else []
-            lines = getattr(detached, name)(state, *targets)
-        for line in lines:
+        for line in run_fault_action(find_cluster(runs, cluster), action, nodes):
             click.echo(line)
 
-    options = together(*([_nodes] if of_nodes else []), cluster_option, runs_option)
-    fault_command.command(name, help=words)(options(strike))
+    options = together(*([_nodes_argument] if takes_nodes else []), cluster_option, runs_option)
+    fault_command.command(action, help=help_text)(options(run_action))
 
 
-for _name, _words in _OF_NODES.items():
-    _add(_name, _words, of_nodes=True)
-for _name, _words in _OF_ALL.items():
-    _add(_name, _words, of_nodes=False)
+for _action, _help_text in _NODE_ACTION_HELP.items():
+    _add_subcommand(_action, _help_text, takes_nodes=True)
+for _action, _help_text in _CLUSTER_ACTION_HELP.items():
+    _add_subcommand(_action, _help_text, takes_nodes=False)

@@ -17,10 +17,9 @@ from replication.errors import ConfigError
 from replication.history import Operation, OperationKind, Outcome
 
 if TYPE_CHECKING:
-    from replication.client.grpc_client import UnaryClient
-    from replication.cluster.detached import Detached
     from replication.plan.model import PlannedOperation
     from replication.protocol import StorageResponse
+    from replication.service.state import ClusterState
 
 LEVELS = ("one", "quorum", "local-quorum", "all", "any", "linearizable", "lease", "local")
 
@@ -36,33 +35,37 @@ class Context(click.ParamType[bytes]):
         try:
             return value if isinstance(value, bytes) else base64.b64decode(value, validate=True)
         except (binascii.Error, ValueError):
-            self.fail("not a context as 'kv get' prints it", param, ctx)
+            self.fail("expected a base64 context, as `kv get --json` prints it", param, ctx)
 
 
 _options = together(  # of every operation
     cluster_option,
-    click.option("--node", metavar="NODE", help="Ask only this node."),
+    click.option("--node", metavar="NODE", help="Send the request to this node only."),
     click.option(
-        "--consistency", type=click.Choice(LEVELS), help="By default, the cluster's own level."
+        "--consistency",
+        type=click.Choice(LEVELS),
+        help="Consistency level; by default the cluster's.",
     ),
     click.option(
         "--timeout",
         type=click.FloatRange(0.01, 60),
         default=2.0,
         show_default=True,
-        help="Seconds.",
+        help="Timeout in seconds.",
     ),
-    click.option("--json", "as_json", is_flag=True, help="Print the whole answer as JSON."),
+    click.option("--json", "as_json", is_flag=True, help="Print the full response as JSON."),
     runs_option,
 )
 replicas_option = click.option(
-    "--replicas", type=click.IntRange(1, 51), help="Leaderless: the R or W of this request."
+    "--replicas",
+    type=click.IntRange(1, 51),
+    help="Leaderless: quorum size (R or W) for this request.",
 )
 context_option = click.option(
     "--context",
     type=Context(),
     default=b"",
-    help="Context of an earlier read; the write replaces what that read saw.",
+    help="Causal context from an earlier read; the write replaces the versions it read.",
 )
 blind_option = click.option(
     "--blind",
@@ -73,7 +76,7 @@ blind_option = click.option(
 
 @click.group("kv")
 def kv_command() -> None:
-    """Read and write keys of a cluster that is up.
+    """Read and write keys in a running cluster.
 
     \b
     $ replication up raft
@@ -92,7 +95,7 @@ def get_command(key: str, **options: Any) -> None:
     """Print the value of KEY.
 
     Siblings are printed one per line. The exit code is 1 if the key does not exist. With --json the
-    answer has the context for a later write.
+    response includes the causal context for a later write.
 
     \b
     $ replication kv get color
@@ -106,9 +109,11 @@ def get_command(key: str, **options: Any) -> None:
         for version in live:
             click.echo(version.value)
     if len(live) > 1:
-        click.echo(f"{len(live)} siblings: concurrent writes that nobody has reconciled", err=True)
+        click.echo(
+            f"{len(live)} siblings: concurrent writes that have not been reconciled", err=True
+        )
     if not live:
-        click.echo(f"{key} is missing", err=True)
+        click.echo(f"{key} does not exist", err=True)
         raise SystemExit(1)
 
 
@@ -185,7 +190,7 @@ def transact_command(what: tuple[str, ...], conditions: tuple[str, ...], **optio
     requested, expected = dict(map(_pair, what)), dict(map(_pair, conditions))
     reads = {*requested.values()} == {None}
     if reads and conditions:
-        raise ConfigError(["--if belongs to writes: KEY=VALUE"])
+        raise ConfigError(["--if applies only to writes; give KEY=VALUE arguments"])
     if not reads and None in requested.values():
         raise ConfigError(["expected either keys to read, or KEY=VALUE for each key to write"])
     operation, response = _together(requested, expected, options)
@@ -234,8 +239,8 @@ def _together(
     return _run(replace(first, also=tuple(others)), options)
 
 
-def _write(kind: OperationKind, key: str, options: dict[str, Any], **what: Any) -> None:
-    operation, response = _perform(kind, key, options, **what)
+def _write(kind: OperationKind, key: str, options: dict[str, Any], **fields: Any) -> None:
+    operation, response = _perform(kind, key, options, **fields)
     if options["as_json"]:
         _print_json(operation, response)
     else:
@@ -254,7 +259,7 @@ def served_by(operation: Operation) -> str:
 
 
 def _perform(
-    kind: OperationKind, key: str, options: dict[str, Any], **what: Any
+    kind: OperationKind, key: str, options: dict[str, Any], **fields: Any
 ) -> "tuple[Operation, StorageResponse]":
     from replication.plan.model import PlannedOperation
 
@@ -266,7 +271,7 @@ def _perform(
         key=key,
         consistency=options["consistency"],
         replicas=options.get("replicas") or 0,
-        **what,
+        **fields,
     )
     return _run(planned, options)
 
@@ -281,9 +286,11 @@ def _run(
     replicas, context = options.get("replicas"), options.get("context", b"")
     problems = []
     if options["node"] not in (None, *state.endpoints):
-        problems.append(f"no node {options['node']!r}; there is {', '.join(state.endpoints)}")
+        problems.append(
+            f"unknown node {options['node']!r}; the nodes are {', '.join(state.endpoints)}"
+        )
     if replicas is not None and state.family is Family.LEADER:
-        problems.append(f"--replicas is an R or W of a leaderless cluster, this is {state.backend}")
+        problems.append(f"--replicas applies only to leaderless clusters, not to {state.backend}")
     if problems:
         raise ConfigError(problems)
     steps = [planned]
@@ -293,7 +300,7 @@ def _run(
     operation, response = asyncio.run(call)
     if operation.outcome is not Outcome.OK or response is None:
         if operation.kind is not planned.kind:
-            click.echo("nothing was written: the read before it failed; see --blind", err=True)
+            click.echo("nothing was written: the preceding read failed; --blind skips it", err=True)
         _refuse(operation)
     return operation, response
 
@@ -305,7 +312,7 @@ def _read_before(write: "PlannedOperation") -> "PlannedOperation":
 
 
 async def _call(
-    state: "Detached",
+    state: "ClusterState",
     steps: "Sequence[PlannedOperation]",
     node: str | None,
     timeout_s: float,
@@ -313,6 +320,7 @@ async def _call(
 ) -> "tuple[Operation, StorageResponse | None]":
     from replication.client.session import Session
     from replication.plan.model import PlannedClient, Route
+    from replication.service.detached import create_kv_client
 
     nodes = tuple(state.endpoints)
     name, key = steps[0].client, steps[0].key
@@ -320,7 +328,7 @@ async def _call(
     session = Session(client, state.family, nodes, int(timeout_s * 1e9))
     if context:
         session.carry(key, context)
-    calls = _client(state)
+    calls = create_kv_client(state)
     try:
         for step in steps:  # a write carries the context of the read before it
             finished, response = await calls.run(session, step)
@@ -331,20 +339,10 @@ async def _call(
     return finished.operation, response
 
 
-def _client(state: "Detached") -> "UnaryClient":
-    from replication.client.grpc_client import UnaryClient
-
-    if not state.url:
-        return UnaryClient(state.endpoints)
-    from replication.engines.service.commands import Client
-
-    return Client(state)
-
-
 def _refuse(operation: Operation) -> NoReturn:
     """Exit with an error that distinguishes a definite failure from an unknown outcome."""
     definite = operation.outcome is Outcome.FAIL
-    outcome = "failed" if definite else "unknown: it may have taken effect, or may yet"
+    outcome = "failed" if definite else "outcome unknown (it may have taken effect, or may still)"
     click.echo(f"{outcome}: {operation.error}: {operation.message}", err=True)
     if operation.error == "InvalidRequest":
         raise SystemExit(int(ExitCode.USAGE))

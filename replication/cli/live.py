@@ -13,9 +13,9 @@ from replication.errors import ConfigError
 from replication.protocol import Family
 
 if TYPE_CHECKING:
-    from replication.cluster.detached import Detached
     from replication.live.engine import Stage
     from replication.live.server import Server
+    from replication.service.state import ClusterState
 
 
 @click.command("live")
@@ -107,7 +107,7 @@ def _finder(runs: Path, leader: str | None, leaderless: str | None) -> "Callable
 
     names = {Family.LEADER: leader, Family.LEADERLESS: leaderless}
 
-    def built_in_clusters() -> "list[Detached]":
+    def built_in_clusters() -> "list[ClusterState]":
         return [cluster for cluster in alive_clusters(runs) if not cluster.url]  # no real databases
 
     choose(built_in_clusters(), names)

@@ -3,11 +3,9 @@
     launcher    ``Cluster``: starts all nodes of a cluster and stops them on every exit path
     process     lifecycle of one node process, with evidence that each fault took effect
     control     calls to the nodes' control service
-    processes   a cluster as a ``replication.system.System``, to run a plan on
+    processes   a cluster as a ``replication.system.System``, for a run or the cluster daemon
     links       faults on the links between nodes, and between clients and nodes
     timers      a precise clock
-    detached    clusters that outlive the command that started them, and manual fault injection
-    supervisor  the process that owns a detached cluster
 
 No node outlives the process that owns it. The owner stops all nodes on every exit path. If the
 owner is killed, each node sees EOF on its stdin and, on Linux, gets a signal

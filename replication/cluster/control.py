@@ -34,7 +34,7 @@ class ControlFailed(NoAnswer):
         why = f"{type(error).__name__}: {error}"
         if isinstance(error, grpc.aio.AioRpcError):
             why = f"{error.code().name}: {error.details()}"
-        super().__init__(f"{call} of {node}: {why}")
+        super().__init__(f"{call} call to {node} failed: {why}")
 
 
 class Control:

@@ -63,6 +63,7 @@ READY_TIMEOUT_S = 20.0
 SERVING_TIMEOUT_NS = 15_000_000_000
 SERVING_POLL_S = 0.01
 STOP_TIMEOUT_S = 1.0  # a node stops within half a second of SIGTERM
+LONG_RUNNING_STOP_TIMEOUT_S = 5.0  # no schedule of faults depends on it
 FAILURE_TIMEOUT_S = 5.0  # from a failed disk write until the process exits
 
 
@@ -94,7 +95,9 @@ class ClusterSpec:
 def refuse_other_systems() -> None:
     """Raise ConfigError unless the operating system is Linux, which node processes need."""
     if (system := platform.system()) != "Linux":
-        raise ConfigError([f"real nodes need Linux, this is {system}; simulate works here too"])
+        raise ConfigError(
+            [f"real nodes need Linux, but this is {system}; use replication simulate"]
+        )
 
 
 class Cluster:
@@ -104,14 +107,15 @@ class Cluster:
     stopped on exit. A cancellation while they are being stopped kills them immediately.
     """
 
-    def __init__(self, spec: ClusterSpec, *, spares_lost: bool = False) -> None:
+    def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
         """Create the cluster without starting it.
 
-        With ``spares_lost``, it starts without the members whose data are corrupt.
+        A ``long_running`` cluster starts without the members whose data is corrupt, and gives
+        ``terminate`` more time.
         """
         self.spec = spec
         self.lost: dict[NodeId, NodeFailed] = {}
-        self._spares_lost = spares_lost
+        self._long_running = long_running
         self.secret = secrets.token_hex(16)
         self.endpoints: Mapping[NodeId, str] = {}
         self.control = Control({}, self.secret)
@@ -163,7 +167,7 @@ class Cluster:
         try:
             await self._start(process)
         except NodeFailed as error:
-            if not (self._spares_lost and process.ended_by(EXIT_DATA_LOSS).shown):
+            if not (self._long_running and process.ended_by(EXIT_DATA_LOSS).shown):
                 raise
             self.lost[process.node] = error
 
@@ -202,7 +206,7 @@ class Cluster:
         """
         timeout_s = self.spec.serving_timeout_s
         nodes = [node for node in self.spec.nodes if node not in self.lost]
-        missing = "no answer"
+        missing = "no node responded"
         try:
             async with asyncio.timeout(timeout_s):
                 while missing:
@@ -213,7 +217,7 @@ class Cluster:
                     if missing:
                         await asyncio.sleep(SERVING_POLL_S)
         except TimeoutError:
-            message = f"the cluster does not serve after {timeout_s:g} s: {missing}"
+            message = f"the cluster was not ready after {timeout_s:g} s: {missing}"
             message = "\n".join([message, *map(str, self.lost.values())])
             raise NodeFailed("", message) from None
 
@@ -239,27 +243,28 @@ class Cluster:
         return evidence
 
     async def terminate(self, node: NodeId) -> Evidence:
-        """Stop a node with SIGTERM; kill it if it has not exited within STOP_TIMEOUT_S."""
+        """Stop a node with SIGTERM; kill it if it does not exit in time."""
         process = self._processes[node]
         pid = process.pid
         await self.resume(node)
-        code = await self._end(process)
+        timeout_s = LONG_RUNNING_STOP_TIMEOUT_S if self._long_running else STOP_TIMEOUT_S
+        code = await self._end(process, timeout_s)
         await self.control.forget(node)
-        return Evidence(f"{node} (pid {pid}) ended with exit code {code}", code == EXIT_OK)
+        return Evidence(f"{node} (pid {pid}) exited with code {code}", code == EXIT_OK)
 
     async def start_node(self, node: NodeId) -> Evidence:
         """Start a node that is down; return when it serves."""
         process = self._processes[node]
         if process.pid is not None:
-            return Evidence(f"{node} runs already (pid {process.pid})", False)
-        again = " again" if process.lives else ""
+            return Evidence(f"{node} is already running (pid {process.pid})", False)
+        started = "restarted" if process.lives else "started"
         self._starting.add(node)
         try:
             await self.control.forget(node)
             await self._start(process)
         finally:
             self._starting.discard(node)
-        return Evidence(f"{node} serves{again} as pid {process.pid}", True)
+        return Evidence(f"{node} {started} as pid {process.pid}", True)
 
     def expect_failure(self, node: NodeId, expected: bool = True) -> None:
         """Set whether the node is expected to exit on its own, as it does when its disk is full."""
@@ -275,12 +280,12 @@ class Cluster:
 
     def wipe(self, node: NodeId) -> Evidence:
         """Delete the store of a node that is down, keeping its event log."""
-        assert self._processes[node].pid is None, "a running node's store is not taken away"
+        assert self._processes[node].pid is None, "a running node's store is never deleted"
         path = self.spec.folder / node / STORE_FILE
         size = path.stat().st_size if path.exists() else 0
         path.unlink(missing_ok=True)
         path.with_name(MADE_FILE).unlink(missing_ok=True)
-        return Evidence(f"the store of {node} ({size} bytes) is gone", size > 0)
+        return Evidence(f"the store of {node} ({size} bytes) was deleted", size > 0)
 
     async def pause(self, node: NodeId) -> Evidence:
         """Pause a node with SIGSTOP; its connections stay open."""
@@ -309,9 +314,9 @@ class Cluster:
         await self.control.close()
         self._held.close()
 
-    async def _end(self, process: NodeProcess) -> int | None:
+    async def _end(self, process: NodeProcess, timeout_s: float = STOP_TIMEOUT_S) -> int | None:
         try:
-            async with asyncio.timeout(STOP_TIMEOUT_S):
+            async with asyncio.timeout(timeout_s):
                 return await process.end(signal.SIGTERM)
         except TimeoutError:
             return await process.end(signal.SIGKILL)

@@ -12,7 +12,7 @@ import socket
 import subprocess
 import sys
 from collections import deque
-from collections.abc import Callable, Mapping
+from collections.abc import Callable, Mapping, Sequence
 from dataclasses import dataclass
 from pathlib import Path
 
@@ -116,7 +116,7 @@ class Zygote:
             try:
                 socket.send_fds(self._socket, [node.encode()], [stdin, stdout, stderr])
             except OSError as error:
-                raise ForkRefused(f"the process that starts nodes has ended: {error}") from None
+                raise ForkRefused(f"the fork server has exited: {error}") from None
             request = _Asked(self._loop.create_future(), own_stdin, own_stdout)
             self._asked.append(request)
             ours.pop_all()
@@ -184,7 +184,7 @@ class Zygote:
         for child in children.values():
             self._ended(child, -signal.SIGKILL)
         while self._asked:
-            self._refused("the process that starts nodes has ended")
+            self._refused("the fork server has exited")
 
 
 def child_environment() -> Mapping[str, str]:
@@ -204,9 +204,9 @@ STATE_CHANGE_S = 0.5  # for the kernel to stop or continue all threads of a proc
 STATE_POLL_S = 0.001
 
 _EXIT_WORDS = {
-    EXIT_CONFIG: "its configuration is wrong",
-    EXIT_BUG: "a bug",
-    EXIT_SYSTEM: "the operating system refused a write",
+    EXIT_CONFIG: "invalid configuration",
+    EXIT_BUG: "internal error",
+    EXIT_SYSTEM: "a disk write failed",
     EXIT_DATA_LOSS: "DATA_LOSS",
 }
 
@@ -242,11 +242,11 @@ class NodeProcess:
 
         Raises NodeFailed if the fork fails.
         """
-        assert self._child is None, f"{self.node} runs already"
+        assert self._child is None, f"{self.node} is already running"
         try:
             child = await zygote.fork(self.node, self.log)
         except ForkRefused as error:
-            raise NodeFailed(self.node, f"{self.node} was not started: {error}") from None
+            raise NodeFailed(self.node, f"{self.node} could not be started: {error}") from None
         self._child = child
         self.lives += 1
         asyncio.get_running_loop().add_reader(child.stdout, self._read, child)
@@ -259,7 +259,7 @@ class NodeProcess:
             async with asyncio.timeout(timeout_s):
                 return await asyncio.shield(self._child.ready)
         except TimeoutError:
-            message = f"{self.node} did not serve within {timeout_s:g} s; see {self.log}"
+            message = f"{self.node} was not ready within {timeout_s:g} s; see {self.log}"
             raise NodeFailed(self.node, message) from None
 
     async def kill(self) -> Evidence:
@@ -268,7 +268,7 @@ class NodeProcess:
         code = await self.end(signal.SIGKILL)
         if code is None:
             return Evidence(f"{self.node} was not running", False)
-        message = f"{self.node} (pid {pid}) ended by {_exit_words(code)}"
+        message = f"{self.node} (pid {pid}) exited with {_exit_words(code)}"
         return Evidence(message, code == -signal.SIGKILL)
 
     async def end(self, number: signal.Signals) -> int | None:
@@ -287,25 +287,20 @@ class NodeProcess:
 
     async def pause(self) -> Evidence:
         """Pause the process with SIGSTOP, and confirm in /proc that it is stopped."""
-        return await self._change(signal.SIGSTOP, "T", "stopped")
+        return await self._signal_and_confirm(signal.SIGSTOP)
 
     async def resume(self) -> Evidence:
-        return await self._change(signal.SIGCONT, "RSD", "running")
+        """Resume the process with SIGCONT, and confirm in /proc that it is running."""
+        return await self._signal_and_confirm(signal.SIGCONT)
 
-    async def _change(self, number: signal.Signals, wanted: str, name: str) -> Evidence:
-        pid = self.pid
-        if pid is None:
-            return Evidence(f"{self.node} was not running", False)
-        self.send(number)
-        state = process_state(pid)
-        try:
-            async with asyncio.timeout(STATE_CHANGE_S):
-                while state not in wanted:
-                    await asyncio.sleep(STATE_POLL_S)
-                    state = process_state(pid)
-        except TimeoutError:
-            return Evidence(f"{self.node} (pid {pid}) is in state {state}, not {name}", False)
-        return Evidence(f"{self.node} (pid {pid}) is in state {state}: {name}", True)
+    async def _signal_and_confirm(self, number: signal.Signals) -> Evidence:
+        return await signal_and_confirm(
+            self.node,
+            number,
+            lambda: [] if self.pid is None else [self.pid],
+            lambda _: self.send(number),
+            STATE_CHANGE_S,
+        )
 
     def send(self, number: signal.Signals) -> None:
         if self._child is not None:
@@ -319,8 +314,8 @@ class NodeProcess:
     def ended_by(self, wanted: int) -> Evidence:
         """Return evidence of the last exit; it is ``shown`` if the exit code was ``wanted``."""
         if self.pid is not None or self.last_code is None:
-            return Evidence(f"{self.node} (pid {self.pid}) went on", False)
-        message = f"{self.node} ended by {_exit_words(self.last_code)}"
+            return Evidence(f"{self.node} (pid {self.pid}) is still running", False)
+        message = f"{self.node} exited with {_exit_words(self.last_code)}"
         return Evidence(message, self.last_code == wanted)
 
     def _read(self, child: Child) -> None:
@@ -362,7 +357,7 @@ class NodeProcess:
         except OSError:
             tail = []
         excerpt = "".join(f"\n    {line}" for line in tail)
-        return f"node {self.node} ended by {_exit_words(code)}; see {self.log}{excerpt}"
+        return f"node {self.node} exited with {_exit_words(code)}; see {self.log}{excerpt}"
 
 
 def process_stat(pid: int) -> list[str]:
@@ -380,8 +375,49 @@ def process_state(pid: int) -> str:
     return (process_stat(pid) or ["X"])[0]
 
 
+def has_exited(pid: int) -> bool:
+    """Return whether a process is gone or a zombie."""
+    return process_state(pid) in "XZ"
+
+
+def is_stopped(pid: int) -> bool:
+    """Return whether a process is stopped by a signal."""
+    return process_state(pid) == "T"
+
+
+async def signal_and_confirm(
+    node: str,
+    number: signal.Signals,
+    list_pids: Callable[[], Sequence[int]],
+    send: Callable[[Sequence[int]], None],
+    timeout_s: float,
+) -> Evidence:
+    """Pause (SIGSTOP) or resume (SIGCONT) a node's processes, and confirm the change in /proc.
+
+    ``list_pids`` returns the processes, the main one first. ``send`` sends them the signal.
+    """
+    wanted, name = ("T", "paused") if number == signal.SIGSTOP else ("RSDI", "running")
+    pending = list_pids()
+    try:
+        async with asyncio.timeout(timeout_s):
+            # Repeat, since a process may have forked just before it stopped.
+            while pending:
+                send(pending)
+                pending = [pid for pid in list_pids() if process_state(pid) not in wanted + "XZ"]
+                if pending:
+                    await asyncio.sleep(STATE_POLL_S)
+    except TimeoutError:
+        state = process_state(pending[0])
+        return Evidence(f"{node} (pid {pending[0]}) is in state {state}, not {name}", False)
+    pids = [pid for pid in list_pids() if not has_exited(pid)]
+    if not pids:
+        return Evidence(f"{node} was not running", False)
+    count = f", {len(pids)} processes" if len(pids) > 1 else ""
+    return Evidence(f"{node} (pid {pids[0]}{count}) is {name}", True)
+
+
 def _exit_words(code: int) -> str:
     if code < 0:
         return f"signal {-code} ({signal.Signals(-code).name})"
     reason = _EXIT_WORDS.get(code)
-    return f"exit code {code}" + (f" ({reason})" if reason else "")
+    return f"code {code}" + (f" ({reason})" if reason else "")

@@ -1,4 +1,4 @@
-"""A cluster of node processes as a ``replication.system.System``, for one side of a run.
+"""A cluster of node processes as a ``replication.system.System``.
 
 It also collects the nodes' counters, events and delays for the history, and measures the machine:
 disk sync latency, and how long processes waited for a core.
@@ -30,7 +30,6 @@ from replication.host.config import EVENTS_FILE, PROGRESS_FILE
 from replication.node.progress import Report, decode_reports
 from replication.plan.model import ClockFault, LinkRule
 from replication.plan.plan import Plan
-from replication.plan.schema import NODES_MAX, PROCESSES_MAX
 from replication.plan.workload import stream
 from replication.protocol import Family, NodeId
 from replication.system import Account, DiskCounts, DiskState, Evidence, Link, NoAnswer, not_serving
@@ -168,42 +167,34 @@ CONNECT_TIMEOUT_S = 10.0
 
 def refuse(plan: Plan) -> None:
     """Raise ConfigError if the plan's nodes can't run as processes on this machine."""
+    # Imported here, because pydantic would slow the start of the cluster daemon.
+    from replication.plan.schema import NODES_MAX, PROCESSES_MAX
+
     refuse_other_systems()
     if len(plan.nodes) > PROCESSES_MAX:
         problem = f"{len(plan.nodes):,} nodes are too many processes, expected at most"
-        limits = f"{PROCESSES_MAX}; replication simulate has room for {NODES_MAX:,}"
+        limits = f"{PROCESSES_MAX}; replication simulate supports up to {NODES_MAX:,}"
         raise ConfigError([f"{plan.name}: {problem} {limits}"])
 
 
-class Processes:
-    """One local process per node, in ``folder``. Must be created inside a running event loop."""
+class ProcessSystem:
+    """One local process per node. Must be created inside a running event loop."""
 
     simulated = False
 
-    def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
-        choice = plan.backends[family]
+    def __init__(self, spec: ClusterSpec, *, long_running: bool = False) -> None:
+        """A ``long_running`` cluster has no workload of ours: see ``launcher.Cluster``."""
         self.clock = Timers()
-        promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
-        probes = promises.partial_quorums
-        self._spec = ClusterSpec(
-            plan.nodes,
-            choice,
-            family,
-            folder,
-            plan.sync,
-            plan.seed,
-            plan.spares,
-            probes=probes,
-            progress=True,
-        )
-        cluster = self._cluster = Cluster(self._spec)
+        self._spec = spec
+        self._long_running = long_running
+        cluster = self.cluster = Cluster(spec, long_running=long_running)
         # These are delegated to the cluster unchanged.
         self.failures, self.failed = cluster.surprises, cluster.surprised
         self.is_running, self.is_up = cluster.is_running, cluster.is_up
         self.kill, self.terminate, self.pause = cluster.kill, cluster.terminate, cluster.pause
         self.refused_write = cluster.has_failed
-        self._links = LinkFaults(self._cluster)
-        self._chance = stream(plan.seed, "wires", family.value)
+        self._links = LinkFaults(self.cluster)
+        self._chance = stream(spec.seed, "wires", spec.family.value)
         self._client_rules: Sequence[LinkRule] = ()
         self._pipelines: Pipelines | None = None  # once the nodes serve
         self._clients: ClientLinks | None = None  # likewise
@@ -217,18 +208,21 @@ class Processes:
 
     @property
     def _control(self) -> Control:
-        return self._cluster.control
+        return self.cluster.control
 
     # Lifecycle.
 
     async def start(self) -> None:
         """Start all members and connect to them; raise NodeFailed when they do not serve."""
         self._spec.folder.mkdir(parents=True, exist_ok=True)
-        self._sync_ns = await asyncio.to_thread(measure_fdatasync, self._spec.folder)
-        await self._open.enter_async_context(self._cluster)
+        if not self._long_running:
+            self._sync_ns = await asyncio.to_thread(measure_fdatasync, self._spec.folder)
+        await self._open.enter_async_context(self.cluster)
         await even_if_one_fails(self._links.renew(node, started=True) for node in self._spec.nodes)
-        await self._cluster.wait_until_serving()
-        pipelines = self._pipelines = Pipelines(self._cluster.endpoints)
+        await self.cluster.wait_until_serving()
+        if self._long_running:
+            return
+        pipelines = self._pipelines = Pipelines(self.cluster.endpoints)
         self._open.push_async_callback(pipelines.close)
         await pipelines.opened(CONNECT_TIMEOUT_S, self._spec.nodes)
         self._clients = ClientLinks(pipelines, self.clock, self._chance)
@@ -257,7 +251,7 @@ class Processes:
 
     async def start_node(self, node: NodeId) -> Evidence:
         """Start a node that is down, and reapply its link, clock and disk faults."""
-        evidence = await self._cluster.start_node(node)
+        evidence = await self.cluster.start_node(node)
         await self._renew(node, started=True)
         return evidence
 
@@ -267,16 +261,16 @@ class Processes:
             lost = await self._control.ask(node, control_pb2.LosePowerRequest(torn=torn))
         except NoAnswer as error:
             return [Evidence(str(error), False), await self.kill(node)]
-        torn_note = f", {lost.kept_bytes} of it left" if torn else ""
-        message = f"{node} lost {lost.lost_bytes} bytes that were not synced{torn_note}"
+        torn_note = f"; a torn write kept {lost.kept_bytes} bytes" if torn else ""
+        message = f"{node} lost {lost.lost_bytes} unsynced bytes{torn_note}"
         return [Evidence(message, True), await self.kill(node)]
 
     async def wipe(self, node: NodeId) -> Evidence:
-        return self._cluster.wipe(node)
+        return self.cluster.wipe(node)
 
     async def resume(self, node: NodeId) -> Evidence:
         """Resume a node with SIGCONT, and bring its faults up to date."""
-        evidence = await self._cluster.resume(node)
+        evidence = await self.cluster.resume(node)
         if self.is_up(node):
             await self._renew(node, started=False)
         return evidence
@@ -325,18 +319,18 @@ class Processes:
         if not self.is_running(node):
             return DiskCounts()
         if state.full:
-            self._cluster.expect_failure(node)
+            self.cluster.expect_failure(node)
         request = control_pb2.SetDiskFaultRequest(**asdict(state))
         try:
             response = await self._control.ask(node, request)
         except NoAnswer:
             if was_full and self.is_up(node):
-                await self._cluster.wait_for_failure(node)
+                await self.cluster.wait_for_failure(node)
             raise
         if response.refused_write:
-            await self._cluster.wait_for_failure(node)
+            await self.cluster.wait_for_failure(node)
         elif not state.full:
-            self._cluster.expect_failure(node, False)
+            self.cluster.expect_failure(node, False)
         return DiskCounts(response.syncs_slowed, response.syncs_stalled)
 
     # Monitoring.
@@ -380,3 +374,23 @@ class Processes:
         self, node: NodeId, request: control_pb2.CommandRequest, timeout_s: float
     ) -> control_pb2.CommandResponse:
         return await self._control.command(node, request, timeout_s)
+
+
+class Processes(ProcessSystem):
+    """The node processes for one side of a plan, in ``folder``."""
+
+    def __init__(self, plan: Plan, family: Family, folder: Path) -> None:
+        choice = plan.backends[family]
+        promises = load_backend(choice.path).promises(choice.settings, len(plan.nodes))
+        spec = ClusterSpec(
+            plan.nodes,
+            choice,
+            family,
+            folder,
+            plan.sync,
+            plan.seed,
+            plan.spares,
+            probes=promises.partial_quorums,
+            progress=True,
+        )
+        super().__init__(spec)

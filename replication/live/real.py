@@ -21,11 +21,8 @@ from typing import Any, TypeVar
 from replication.backends.registry import load_backend
 from replication.client.grpc_client import Pipelines
 from replication.client.session import Attempt, Session, Sink
-from replication.cluster import detached
 from replication.cluster.control import Control
 from replication.cluster.cpu_contention import Waiting
-from replication.cluster.detached import Detached
-from replication.cluster.process import process_state
 from replication.cluster.processes import events_in
 from replication.cluster.timers import Timers
 from replication.errors import ConfigError
@@ -40,6 +37,10 @@ from replication.plan.plan import Plan
 from replication.plan.workload import DrawnWorkload, OpenArrival, Spacing
 from replication.protocol import Family, NodeId, keys_of
 from replication.runner.load import Driver, Window
+from replication.service.control import DaemonGone
+from replication.service.detached import query_processes, run_fault_action
+from replication.service.messages import Action
+from replication.service.state import ClusterState, read_spec, read_state
 from replication.system import Connection, NoAnswer
 from replication.tasks import even_if_one_fails
 from replication.v1 import storage_pb2
@@ -55,12 +56,14 @@ FACTS_MAX = 50_000  # buffered facts, above which those of requests are dropped
 _T = TypeVar("_T")
 
 
-def choose(states: Sequence[Detached], names: Mapping[Family, str | None]) -> list[Detached]:
+def choose(
+    states: Sequence[ClusterState], names: Mapping[Family, str | None]
+) -> list[ClusterState]:
     """Return one cluster of each family; raise ConfigError with all that is missing."""
     chosen, problems = [], []
     missing = {
-        Family.LEADER: "no cluster with a leader is up; start one: replication up raft",
-        Family.LEADERLESS: "no cluster without a leader is up; start one: replication up dynamo",
+        Family.LEADER: "no leader-based cluster is up; start one: replication up raft",
+        Family.LEADERLESS: "no leaderless cluster is up; start one: replication up dynamo",
     }
     for family in Family:
         name, running = names[family], [state for state in states if state.family is family]
@@ -69,9 +72,11 @@ def choose(states: Sequence[Detached], names: Mapping[Family, str | None]) -> li
         if not running:
             problems.append(missing[family])
         elif not matching:
-            problems.append(f"--{family.value}: no {name!r} is up; there is {known}")
+            problems.append(
+                f"--{family.value}: no cluster named {name!r} is up; these are: {known}"
+            )
         elif len(matching) > 1:
-            problems.append(f"several are up: {known}; say which, with --{family.value}")
+            problems.append(f"several clusters are up: {known}; choose one with --{family.value}")
         chosen += matching
     if not problems and len({tuple(state.endpoints) for state in chosen}) > 1:
         sizes = " and ".join(f"{state.name} has {len(state.endpoints)}" for state in chosen)
@@ -81,7 +86,7 @@ def choose(states: Sequence[Detached], names: Mapping[Family, str | None]) -> li
     return chosen
 
 
-def plan_for(states: Sequence[Detached]) -> Plan:
+def plan_for(states: Sequence[ClusterState]) -> Plan:
     """Return the load for clusters that are up, with as many clients as nodes."""
     size = len(states[0].endpoints)
     plan = staged(Installed().plan("", [f"cluster.nodes={size}"]))
@@ -92,7 +97,7 @@ def plan_for(states: Sequence[Detached]) -> Plan:
         plan,
         title="Real clusters",
         workload=replace(plan.workload, arrival=arrival, mix=mix),
-        backends={state.family: detached.read_spec(state.folder).backend for state in states},
+        backends={state.family: read_spec(state.folder).backend for state in states},
     )
 
 
@@ -108,9 +113,9 @@ def background_loop() -> asyncio.AbstractEventLoop:
 
 
 class RealShow:
-    """The counterpart of ``show.Show`` for real clusters."""
+    """The counterpart of ``replication.live.simulation.Show`` for real clusters."""
 
-    def __init__(self, states: Sequence[Detached]) -> None:
+    def __init__(self, states: Sequence[ClusterState]) -> None:
         """Start the load. ``close`` ends it, and leaves the clusters running."""
         self.plan = plan_for(states)
         self.now_ns = 0
@@ -120,7 +125,7 @@ class RealShow:
     def _wait_for(self, work: Coroutine[Any, Any, _T]) -> _T:
         return asyncio.run_coroutine_threadsafe(work, self._loop).result()
 
-    async def _begin(self, states: Sequence[Detached]) -> "list[RealSide]":
+    async def _begin(self, states: Sequence[ClusterState]) -> "list[RealSide]":
         self._clock = Timers()
         run = secrets.token_hex(2)  # write ids must differ from those of earlier shows
         return [RealSide(state, self.plan, self._clock, run) for state in states]
@@ -152,7 +157,9 @@ class RealShow:
             case ["heal"]:
                 pass
             case _:
-                raise Refused(f"{list(command)} is no command for {', '.join(self.plan.nodes)}")
+                raise Refused(
+                    f"{list(command)} is not a valid command for {', '.join(self.plan.nodes)}"
+                )
         for side in self._sides:
             self._loop.call_soon_threadsafe(side.begin, command)
 
@@ -168,7 +175,7 @@ class RealShow:
 class RealSide:
     """One cluster that is up, and its clients. Belongs to the running loop."""
 
-    def __init__(self, state: Detached, plan: Plan, clock: Timers, run: str) -> None:
+    def __init__(self, state: ClusterState, plan: Plan, clock: Timers, run: str) -> None:
         self.state = state
         self.clock = clock
         self.problem = ""
@@ -225,7 +232,7 @@ class RealSide:
     # Clients.
 
     async def _load(self) -> None:
-        running = [node for node in self._plan.nodes if self._off(node) is None]
+        running = [node for node, fault in (await self._process_faults()).items() if fault is None]
         with suppress(TimeoutError):
             await self._pipelines.opened(ANSWER_S, running)
         work = [
@@ -268,12 +275,13 @@ class RealSide:
 
     async def _watch(self) -> None:
         while True:
-            state = detached.read_state(self.state.folder)
-            if state is None or not state.alive:
+            state = read_state(self.state.folder)
+            if state is None or not state.is_alive:
                 self.problem = f"{self.state.name} is down. When it is up again, reload this page."
                 return
             self.state = state
-            await self._look()
+            with suppress(DaemonGone):  # reported at the next poll
+                await self._look()
             await self._look_at_machine()
 
     async def _look_at_machine(self) -> None:
@@ -300,8 +308,7 @@ class RealSide:
             facts.events(event for event in events if event.time_ns >= 0)
         self._look_at_cut()
         running = []
-        for node in self.state.endpoints:
-            condition = self._off(node)
+        for node, condition in (await self._process_faults()).items():
             await self._look_at_process(node, condition)
             if condition is None:
                 running.append(node)
@@ -328,12 +335,13 @@ class RealSide:
             shown = (entry for entry in contents if entry.key in KEYS)
             self._facts.contents(self.clock.now_ns(), node, shown)
 
-    def _off(self, node: NodeId) -> str | None:
-        """Return "down" or "paused" from the state of a node's process; None if it is running."""
-        pid = detached.process_of(self.state, node)
-        if pid is None:
-            return "down"
-        return "paused" if process_state(pid) == "T" else None
+    async def _process_faults(self) -> dict[NodeId, str | None]:
+        """Return "down" or "paused" for each node, or None if its process is running."""
+        processes = await asyncio.to_thread(query_processes, self.state)
+        return {
+            node: "down" if process.pid is None else "paused" if process.is_paused else None
+            for node, process in processes.items()
+        }
 
     def _events(self, node: NodeId) -> Iterator[NodeEvent]:
         """Yield the events that a node has logged since the last poll; at first, all of them."""
@@ -353,6 +361,8 @@ class RealSide:
     def _look_at_cut(self) -> None:
         """Report a network partition for as long as any node reports it."""
         cut_off = next((peers for peers in self._cut_off.values() if peers), set())
+        if self._plan.nodes[0] in cut_off:  # the same sides, whichever node reports first
+            cut_off = set(self._plan.nodes) - cut_off
         isolated = tuple(sorted(cut_off))
         for ended in [
             target for target in self._faults if isinstance(target, tuple) and target != isolated
@@ -389,26 +399,30 @@ class RealSide:
         """Inject or heal a fault. Nodes that are already in the requested state are skipped."""
         async with self._striking:
             await self._do(kind, what)
-            for node in self._plan.nodes:
-                await self._look_at_process(node, self._off(node))
+            for node, condition in (await self._process_faults()).items():
+                await self._look_at_process(node, condition)
 
     async def _do(self, kind: str, what: Any) -> None:
-        off = {node: self._off(node) for node in self._plan.nodes}
+        """Translate a command of the page into a request to the cluster daemon."""
+        action: Action
         if kind == "cut":
-            await detached.set_links(self.state, self._control, detached.apart(*what))
-        elif kind == "kill" and off[what] != "down":
-            await asyncio.to_thread(detached.kill, self.state, [what])
-        elif kind == "pause" and off[what] is None:
-            await asyncio.to_thread(detached.pause, self.state, [what])
-        elif kind in ("start", "heal"):
-            wanted = [what] if kind == "start" else list(off)
-            if paused := [node for node in wanted if off[node] == "paused"]:
-                await asyncio.to_thread(detached.resume, self.state, paused)
-            if any(off[node] == "down" for node in wanted):
-                await asyncio.to_thread(detached.start, self.state)  # all that are down
-            if kind == "heal":
-                healed: dict[NodeId, list[NodeId]] = {node: [] for node in off}
-                await detached.set_links(self.state, self._control, healed)
+            action, nodes = "partition", what[0]
+        elif kind == "heal":
+            action, nodes = "heal", []
+        else:
+            nodes = [what]
+            match kind, (await self._process_faults())[what]:
+                case "kill", None | "paused":
+                    action = "kill"
+                case "pause", None:
+                    action = "pause"
+                case "start", "paused":
+                    action = "resume"
+                case "start", "down":
+                    action = "start"
+                case _:
+                    return
+        await asyncio.to_thread(run_fault_action, self.state, action, nodes)
 
 
 class _Asking:

@@ -1,4 +1,4 @@
-"""``up``, ``kv``, ``status`` and ``down`` by hand, as a shell sees them."""
+"""``up``, ``kv``, ``status`` and ``down`` as a user runs them."""
 
 import json
 from pathlib import Path
@@ -11,7 +11,7 @@ from tests.support.harness.shell import cluster
 pytestmark = pytest.mark.processes
 
 
-def test_a_leader_serves_by_hand_and_refuses_what_it_does_not_offer(tmp_path: Path) -> None:
+def test_raft_serves_kv_commands_and_rejects_unsupported_options(tmp_path: Path) -> None:
     with cluster(tmp_path, "raft") as shell:
         assert shell.output("kv put color blue").startswith("ok by n")
         assert shell.output("kv get color") == "blue"
@@ -26,8 +26,8 @@ def test_a_leader_serves_by_hand_and_refuses_what_it_does_not_offer(tmp_path: Pa
         many = shell("kv get color --replicas 2 --node n9")
         assert many.exit_code == ExitCode.USAGE
         assert many.stderr.splitlines() == [
-            "no node 'n9'; there is n1, n2, n3",
-            "--replicas is an R or W of a leaderless cluster, this is raft",
+            "unknown node 'n9'; the nodes are n1, n2, n3",
+            "--replicas applies only to leaderless clusters, not to raft",
         ]
         level = shell("kv get color --consistency quorum")
         assert level.exit_code == ExitCode.USAGE
@@ -47,7 +47,7 @@ def test_a_leader_serves_by_hand_and_refuses_what_it_does_not_offer(tmp_path: Pa
         assert shell.output("kv transact ada bob").split() == ["ada=", "bob="]
 
 
-def test_a_put_replaces_what_was_there_and_a_blind_one_stands_beside_it(tmp_path: Path) -> None:
+def test_a_put_replaces_the_value_and_a_blind_put_creates_a_sibling(tmp_path: Path) -> None:
     with cluster(tmp_path, "dynamo") as shell:
         shell.output("kv put cart eggs --replicas 3")
         shell.output("kv put cart milk --replicas 3")

@@ -1,4 +1,4 @@
-"""How long nodes and load driver waited for a core, and what others used."""
+"""Run-queue wait of the nodes and the load driver, and the CPU use of other processes."""
 
 import asyncio
 import os
@@ -10,12 +10,12 @@ from replication.cluster.cpu_contention import Waiting, Waits, cpu_s, descendant
 BURN = "import time\nwhile time.process_time() < 0.1: pass\nprint(flush=True)\ninput()"
 
 
-def test_a_node_counts_while_it_runs() -> None:
-    """n1 waits for a fifth of 300 ms, n2 is paused after 100 ms, n3 is killed and started anew."""
+def test_wait_time_counts_only_while_a_node_is_running() -> None:
+    """n1 waits for a fifth of 300 ms, n2 is paused after 100 ms, n3 is killed and restarted."""
     seen: dict[int, int | None] = {}
     waits = Waits(seen.get)
     assert waits.share is None
-    for now_ms, found in (
+    for now_ms, waited in (
         (0, {1: 1_000, 2: 50, 3: 700}),
         (100, {1: 1_020, 2: 70, 3: 720}),
         (200, {1: 1_040, 2: None, 3: None}),
@@ -23,26 +23,26 @@ def test_a_node_counts_while_it_runs() -> None:
         (400, {2: 70, 4: 25}),
     ):
         seen.clear()
-        seen.update(found)
-        waits.look(now_ms, found)
+        seen.update(waited)
+        waits.look(now_ms, waited)
     assert waits.share == (60 + 20 + 20 + 20) / (300 + 100 + 100 + 100)
 
 
-def test_what_a_run_has_used_is_its_own_also_when_the_process_is_gone() -> None:
-    def ours_s() -> float:
+def test_the_cpu_time_of_a_run_includes_its_exited_processes() -> None:
+    def own_cpu_s() -> float:
         return sum(map(cpu_s, descendants(os.getpid())))
 
-    before_s = ours_s()
+    before_s = own_cpu_s()
     with subprocess.Popen(
         [sys.executable, "-c", BURN], stdin=subprocess.PIPE, stdout=subprocess.PIPE
     ) as busy:
         assert busy.stdout is not None, "it is a pipe"
         busy.stdout.readline()
-        assert ours_s() - before_s >= 0.09
-    assert ours_s() - before_s >= 0.09
+        assert own_cpu_s() - before_s >= 0.09
+    assert own_cpu_s() - before_s >= 0.09
 
 
-def test_a_load_that_ends_while_it_is_watched_is_reported_all_the_same() -> None:
+def test_a_cancelled_measurement_is_still_reported() -> None:
     async def watch() -> Waiting:
         waiting = Waiting(tuple)
         task = asyncio.create_task(waiting.watch_load(2**63))

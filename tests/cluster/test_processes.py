@@ -1,4 +1,4 @@
-"""Clusters of real node processes: started, hurt, and never left behind."""
+"""Clusters of real node processes: startup, fault injection, and cleanup on every exit path."""
 
 import asyncio
 import contextlib
@@ -37,8 +37,8 @@ def spec(folder: Path, path: str = RAFT, nodes: tuple[str, ...] = NODES) -> Clus
     return ClusterSpec(nodes, choice, Family.LEADER, folder)
 
 
-def gone(pids: Iterable[int], within_s: float) -> bool:
-    """Whether all processes end in time. A zombie that nobody has reaped yet has ended."""
+def all_exit(pids: Iterable[int], within_s: float) -> bool:
+    """Return whether all processes exit in time. A zombie counts as exited."""
     deadline = time.monotonic() + within_s
     left = set(pids)
     while True:
@@ -48,27 +48,27 @@ def gone(pids: Iterable[int], within_s: float) -> bool:
         time.sleep(0.01)
 
 
-def shown_name(pid: int) -> str:
+def process_name(pid: int) -> str:
     """Return what ps and top call a process."""
     return Path(f"/proc/{pid}/comm").read_text().strip()
 
 
-async def until(holds: Callable[[], bool]) -> None:
-    """Return as soon as something holds; it must not be missed by a poll that is late."""
+async def wait_until(condition: Callable[[], bool]) -> None:
+    """Return as soon as the condition holds, without a poll interval that could miss it."""
     while True:
-        if holds():
+        if condition():
             return
         await asyncio.sleep(0)
 
 
-def test_ports_stay_ours_while_nobody_listens() -> None:
+def test_ports_stay_reserved_without_a_listener() -> None:
     ports = Ports(3)
     try:
         assert len(set(ports.numbers)) == 3
         with socket.socket() as client, pytest.raises(ConnectionRefusedError):
             client.connect((LOOPBACK, ports.numbers[0]))
-        with socket.socket() as thief, pytest.raises(OSError, match="in use"):
-            thief.bind((LOOPBACK, ports.numbers[0]))
+        with socket.socket() as intruder, pytest.raises(OSError, match="in use"):
+            intruder.bind((LOOPBACK, ports.numbers[0]))
         with socket.socket() as node:
             node.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEPORT, 1)
             node.bind((LOOPBACK, ports.numbers[0]))
@@ -87,12 +87,16 @@ def test_a_process_that_is_gone_has_no_state() -> None:
 
 
 def test_nodes_are_killed_paused_and_restarted_with_evidence(tmp_path: Path) -> None:
-    async def work() -> list[int]:
+    async def scenario() -> list[int]:
         async with Cluster(spec(tmp_path)) as cluster:
             await cluster.wait_until_serving()
             first = cluster.pids()
             assert sorted(first) == list(NODES)
-            assert [shown_name(first[node]) for node in NODES] == ["node n1", "node n2", "node n3"]
+            assert [process_name(first[node]) for node in NODES] == [
+                "node n1",
+                "node n2",
+                "node n3",
+            ]
 
             paused = await cluster.pause("n1")
             assert paused.shown
@@ -107,8 +111,8 @@ def test_nodes_are_killed_paused_and_restarted_with_evidence(tmp_path: Path) -> 
             assert "signal 9" in killed.words
             assert process_state(first["n2"]) == "X"
             starting = asyncio.create_task(cluster.start_node("n2"))
-            await until(lambda: cluster.is_running("n2"))
-            assert not cluster.is_up("n2"), "it is not to be asked before it serves"
+            await wait_until(lambda: cluster.is_running("n2"))
+            assert not cluster.is_up("n2"), "it is not up before it serves"
             again = await starting
             assert again.shown
             assert cluster.is_up("n2")
@@ -118,17 +122,17 @@ def test_nodes_are_killed_paused_and_restarted_with_evidence(tmp_path: Path) -> 
             assert ended.shown, ended.words
             await cluster.start_node("n3")
             await cluster.wait_until_serving()
-            assert not cluster.surprises, "all of that was asked for"
-            await cluster.pause("n3")  # to be stopped all the same
+            assert not cluster.surprises, "every exit was requested"
+            await cluster.pause("n3")  # shutdown must stop it anyway
             return [*first.values(), *cluster.pids().values()]
 
-    pids = asyncio.run(work())
+    pids = asyncio.run(scenario())
     assert len(set(pids)) == 5
-    assert gone(pids, 0)
+    assert all_exit(pids, 0)
 
 
 def test_a_cluster_serves_when_every_node_reaches_every_other(tmp_path: Path) -> None:
-    async def work() -> list[tuple[str, str]]:
+    async def scenario() -> list[tuple[str, str]]:
         async with Cluster(spec(tmp_path)) as cluster:
             await cluster.wait_until_serving()
             found = await cluster.control.statuses(NODES)
@@ -139,11 +143,11 @@ def test_a_cluster_serves_when_every_node_reaches_every_other(tmp_path: Path) ->
                 if link.connected
             ]
 
-    assert sorted(asyncio.run(work())) == [(a, b) for a in NODES for b in NODES if a != b]
+    assert sorted(asyncio.run(scenario())) == [(a, b) for a in NODES for b in NODES if a != b]
 
 
 def test_a_killed_cluster_keeps_its_ports_and_link_faults_reach_it(tmp_path: Path) -> None:
-    async def work() -> None:
+    async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             await cluster.wait_until_serving()
             fault = event_pb2.LinkFault(peer="n2", loss=1)
@@ -151,12 +155,12 @@ def test_a_killed_cluster_keeps_its_ports_and_link_faults_reach_it(tmp_path: Pat
             await cluster.control.ask("n1", request)
             events: list[NodeEvent] = []
 
-            def told() -> bool:  # it waits in line behind the core's writes to disk
+            def is_logged() -> bool:  # the event is queued behind the core's writes to disk
                 found = read_events(tmp_path, ["n1"], 0)
-                events[:] = [each for each in found if each.name == "link_faults_changed"]
+                events[:] = [event for event in found if event.name == "link_faults_changed"]
                 return bool(events)
 
-            await until(told)
+            await wait_until(is_logged)
             (event,) = events
             assert event.fields["faults"][0]["loss"] == 1
             assert await cluster.control.contents("n1") == []
@@ -167,28 +171,28 @@ def test_a_killed_cluster_keeps_its_ports_and_link_faults_reach_it(tmp_path: Pat
             with socket.socket() as client, pytest.raises(ConnectionRefusedError):
                 client.connect((host, int(port)))
 
-    asyncio.run(work())
+    asyncio.run(scenario())
 
 
 def test_an_exception_inside_leaves_no_process(tmp_path: Path) -> None:
     pids: list[int] = []
 
-    async def work() -> None:
+    async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             pids.extend(cluster.pids().values())
             raise ZeroDivisionError
 
     with pytest.raises(ZeroDivisionError):
-        asyncio.run(work())
+        asyncio.run(scenario())
     assert len(pids) == 3
-    assert gone(pids, 0)
+    assert all_exit(pids, 0)
 
 
 def test_a_cancelled_start_leaves_no_process(tmp_path: Path) -> None:
-    async def work() -> Cluster:
+    async def scenario() -> Cluster:
         cluster = Cluster(spec(tmp_path))
         starting = asyncio.create_task(cluster.__aenter__())
-        await until(lambda: len(cluster.pids()) == 3)
+        await wait_until(lambda: len(cluster.pids()) == 3)
         pids.extend(cluster.pids().values())
         starting.cancel()
         with pytest.raises(asyncio.CancelledError):
@@ -196,40 +200,40 @@ def test_a_cancelled_start_leaves_no_process(tmp_path: Path) -> None:
         return cluster
 
     pids: list[int] = []
-    cluster = asyncio.run(work())
-    assert gone(pids, 0)
+    cluster = asyncio.run(scenario())
+    assert all_exit(pids, 0)
     assert not cluster.surprises
 
 
-def test_a_node_that_ends_unasked_is_a_surprise(tmp_path: Path) -> None:
-    async def work() -> NodeFailed:
+def test_an_unexpected_exit_is_recorded_as_a_failure(tmp_path: Path) -> None:
+    async def scenario() -> NodeFailed:
         async with Cluster(spec(tmp_path)) as cluster:
             os.kill(cluster.pids()["n2"], signal.SIGKILL)
             async with asyncio.timeout(60):
                 await cluster.surprised.wait()
             return cluster.surprises[0]
 
-    surprise = asyncio.run(work())
+    surprise = asyncio.run(scenario())
     assert surprise.node == "n2"
     assert "signal 9" in str(surprise)
 
 
-def test_a_corrupt_store_is_told_with_the_place_to_look(tmp_path: Path) -> None:
-    async def work(folder: Path) -> None:
+def test_a_corrupt_store_is_reported_with_the_path_of_the_log(tmp_path: Path) -> None:
+    async def scenario(folder: Path) -> None:
         async with Cluster(spec(folder)):
             pass
 
     (tmp_path / "n2").mkdir()
     (tmp_path / "n2" / STORE_FILE).write_bytes(b"this was never a store, whatever it is")
     with pytest.raises(NodeFailed) as caught:
-        asyncio.run(work(tmp_path))
+        asyncio.run(scenario(tmp_path))
     assert caught.value.node == "n2"
-    assert f"exit code {EXIT_DATA_LOSS} (DATA_LOSS)" in str(caught.value)
+    assert f"exited with code {EXIT_DATA_LOSS} (DATA_LOSS)" in str(caught.value)
     assert str(tmp_path / "n2" / "node.log") in str(caught.value)
 
 
-def test_a_process_that_never_serves_is_told_apart(tmp_path: Path) -> None:
-    async def work() -> None:
+def test_a_node_with_an_invalid_configuration_reports_it(tmp_path: Path) -> None:
+    async def scenario() -> None:
         folder = tmp_path / "n1"
         folder.mkdir()
         (folder / CONFIG_FILE).write_text("{}")
@@ -238,12 +242,12 @@ def test_a_process_that_never_serves_is_told_apart(tmp_path: Path) -> None:
             await process.spawn(zygote)
             await process.ready(10)
 
-    with pytest.raises(NodeFailed, match="its configuration is wrong"):
-        asyncio.run(work())
+    with pytest.raises(NodeFailed, match="invalid configuration"):
+        asyncio.run(scenario())
 
 
 def test_a_start_that_was_cancelled_before_there_was_a_process_leaves_none(tmp_path: Path) -> None:
-    async def work() -> None:
+    async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             await cluster.terminate("n1")
             zygote = cluster._zygote
@@ -256,11 +260,11 @@ def test_a_start_that_was_cancelled_before_there_was_a_process_leaves_none(tmp_p
             again = await cluster.start_node("n1")
             assert again.shown, "its address is not taken"
 
-    asyncio.run(work())
+    asyncio.run(scenario())
 
 
 def test_without_a_zygote_no_node_is_left_and_none_is_started(tmp_path: Path) -> None:
-    async def work() -> None:
+    async def scenario() -> None:
         async with Cluster(spec(tmp_path)) as cluster:
             zygote = cluster._zygote
             assert zygote is not None
@@ -271,23 +275,23 @@ def test_without_a_zygote_no_node_is_left_and_none_is_started(tmp_path: Path) ->
                 while len(cluster.surprises) < 3:
                     await cluster.surprised.wait()
                     cluster.surprised.clear()
-            assert gone(pids, 60)
-            with pytest.raises(NodeFailed, match="was not started"):
+            assert all_exit(pids, 60)
+            with pytest.raises(NodeFailed, match="could not be started"):
                 await cluster.start_node("n2")
 
-    asyncio.run(work())
+    asyncio.run(scenario())
 
 
-def test_a_zygote_that_cannot_start_refuses(
+def test_forking_fails_if_the_zygote_cannot_start(
     tmp_path: Path, monkeypatch: pytest.MonkeyPatch
 ) -> None:
-    async def work() -> None:
+    async def scenario() -> None:
         monkeypatch.setattr(sys, "executable", "/bin/false")
         with contextlib.closing(Zygote(RAFT, tmp_path)) as zygote:
             await zygote.fork("n1", tmp_path / "log")
 
-    with pytest.raises(ForkRefused, match="has ended"):
-        asyncio.run(work())
+    with pytest.raises(ForkRefused, match="fork server has exited"):
+        asyncio.run(scenario())
 
 
 RUNNER = """
@@ -309,7 +313,7 @@ asyncio.run(main())
 
 @pytest.mark.parametrize("number", [signal.SIGKILL, signal.SIGINT])
 def test_no_node_survives_its_runner(tmp_path: Path, number: signal.Signals) -> None:
-    """A paused one neither: it cannot notice anything, the kernel has to end it."""
+    """This includes a paused node, which only the kernel can kill."""
     code = RUNNER.format(tests=str(ROOT), folder=str(tmp_path))
     runner = subprocess.Popen(
         [sys.executable, "-c", code], stdout=subprocess.PIPE, stderr=subprocess.PIPE, text=True
@@ -319,4 +323,4 @@ def test_no_node_survives_its_runner(tmp_path: Path, number: signal.Signals) -> 
     assert len(pids) == 3
     runner.send_signal(number)
     runner.communicate(timeout=60)
-    assert gone(pids, 60)
+    assert all_exit(pids, 60)

@@ -35,10 +35,10 @@ def test_program_reads_only_the_given_input(tmp_path: Path) -> None:
 def test_exited_proxy_fails_every_request(tmp_path: Path) -> None:
     async def run() -> None:
         proxy = Proxy(["n1"], tmp_path, [-1])
-        with pytest.raises(NodeFailed, match=r"(?s)the proxy between the nodes ended: .*port"):
+        with pytest.raises(NodeFailed, match=r"(?s)the partition proxy exited (twice): .*port"):
             await proxy.start()
         for _ in range(50):
-            with pytest.raises(NodeFailed, match="the proxy between the nodes ended"):
+            with pytest.raises(NodeFailed, match="the partition proxy exited (twice)"):
                 await proxy.set_rules([])
             await asyncio.sleep(0.001)  # the loop notices the exit in several steps
         await proxy.stop()

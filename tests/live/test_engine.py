@@ -22,7 +22,6 @@ from click.testing import CliRunner
 
 from replication.backends.registry import backend_path, load_backend
 from replication.cli.live import live_command
-from replication.cluster.detached import Detached, down, up
 from replication.cluster.launcher import ClusterSpec
 from replication.errors import ConfigError
 from replication.live.engine import Engine
@@ -34,6 +33,8 @@ from replication.live.simulation import LATE_NS, Show
 from replication.live.site import LOCK, PYODIDE, export
 from replication.plan.model import BackendChoice
 from replication.protocol import Family
+from replication.service.detached import start_protocol, stop_cluster
+from replication.service.state import ClusterState
 from replication.simulation.node import VirtualNode
 from tests.support.paths import ROOT
 
@@ -438,24 +439,24 @@ assert not heavy, heavy
 
 
 @pytest.fixture(scope="module")
-def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[Detached]]:
+def clusters(tmp_path_factory: pytest.TempPathFactory) -> Iterator[list[ClusterState]]:
     root = tmp_path_factory.mktemp("up")
-    states: list[Detached] = []
+    states: list[ClusterState] = []
     try:
         for name, family in (("raft", Family.LEADER), ("dynamo", Family.LEADERLESS)):
             choice = BackendChoice(name, backend_path(name), load_backend(name).settings_type())
             spec = ClusterSpec(("n1", "n2", "n3"), choice, family, root / name)
-            states.append(up(name, spec))
+            states.append(start_protocol(name, spec))
         yield states
     finally:
         for state in states:
-            down(state)
+            stop_cluster(state)
 
 
 class RealPage(Page):
     """A page for real clusters, which polls until the expected fact arrives."""
 
-    def __init__(self, states: list[Detached]) -> None:
+    def __init__(self, states: list[ClusterState]) -> None:
         self.engine = Engine(INSTALLED, lambda: RealShow(states))
         self.facts = {side: [] for side in SIDES}
         self.log = []
@@ -474,7 +475,7 @@ class RealPage(Page):
 
 @pytest.mark.long
 @pytest.mark.processes
-def test_real_clusters_accept_the_same_fault_commands(clusters: list[Detached]) -> None:
+def test_real_clusters_accept_the_same_fault_commands(clusters: list[ClusterState]) -> None:
     page = RealPage(clusters)
     try:
         assert page.opened["real"]
@@ -494,7 +495,7 @@ def test_real_clusters_accept_the_same_fault_commands(clusters: list[Detached]) 
         page.do("heal")
         for side in SIDES:
             page.wait_for(side, "healed")
-        assert "no command" in page.do("clock", "n1")["error"]
+        assert "not a valid command" in page.do("clock", "n1")["error"]
     finally:
         page.engine.close()
 

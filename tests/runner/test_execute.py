@@ -55,7 +55,7 @@ def test_both_sides_get_the_same_operations_and_the_same_faults(tmp_path: Path) 
         assert fault.healed_ns is not None
         assert fault.injected_ns >= fault.planned_ns
         assert any("signal 9" in line for line in fault.evidence)
-        assert any("serves again" in line for line in fault.evidence)
+        assert any("restarted as pid" in line for line in fault.evidence)
         outcomes = by_phase(history)
         assert outcomes[Phase.FINAL] == {Outcome.OK: 10}, "every key is read back"
         assert outcomes[Phase.WARMUP][Outcome.OK] > 10
@@ -203,7 +203,7 @@ def test_an_unexpected_node_exit_fails_the_run(tmp_path: Path) -> None:
     history = asyncio.run(work())
     assert_nothing_left(tmp_path)
     (problem,) = history.problems
-    assert "node n2 ended by signal 9" in problem
+    assert "node n2 exited with signal 9" in problem
     assert by_phase(history)[Phase.WARMUP][Outcome.OK] > 10, "what was recorded is kept"
 
 
@@ -226,14 +226,14 @@ def test_members_join_and_leave_and_a_wiped_node_restarts_empty(tmp_path: Path) 
     joined, wiped, killed, replaced, left = history.faults
     for fault in (joined, wiped, replaced, left):
         assert fault.effective, fault
-    assert not any("serves again" in line for line in killed.evidence), "it was replaced"
+    assert not any("restarted as pid" in line for line in killed.evidence), "it was replaced"
     assert replaced.words == "kill n3 permanently and replace it with n5"
     assert any("answered: heard of replace_member" in line for line in replaced.evidence)
     assert joined.words == "add n4 to the cluster"
-    assert any(line.startswith("n4 serves as pid") for line in joined.evidence)
+    assert any(line.startswith("n4 started as pid") for line in joined.evidence)
     assert any("answered: heard of add_member" in line for line in joined.evidence)
-    assert sum("is gone" in line for line in wiped.evidence) == 2
-    assert sum("serves again" in line for line in wiped.evidence) == 2
+    assert sum("was deleted" in line for line in wiped.evidence) == 2
+    assert sum("restarted as pid" in line for line in wiped.evidence) == 2
     assert any("answered: heard of remove_member" in line for line in left.evidence)
     assert history.nodes == ["n1", "n2", "n3", "n4", "n5"]
     starts = [event for event in history.events if event.name == "node_started"]

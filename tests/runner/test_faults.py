@@ -58,8 +58,8 @@ def test_clock_and_disk_faults_are_injected_and_healed(tmp_path: Path) -> None:
     assert "ahead" in drift[-1] or "behind" in drift[-1]
     assert "syncs of n1 took 5ms longer" in slow[0]
     assert "syncs of n2 were blocked" in stall[0]
-    assert "n3 ended by exit code 71 (the operating system refused a write)" in full[0]
-    assert "n3 serves again" in full[1]
+    assert "n3 exited with code 71 (twice) (a disk write failed)" in full[0]
+    assert "n3 restarted as pid (twice)" in full[1]
 
 
 @pytest.mark.long
@@ -81,8 +81,8 @@ def test_a_node_that_is_still_exiting_when_its_full_disk_heals_is_restarted(
     assert_nothing_left(tmp_path)
     assert history.problems == []
     ended, back = history.faults[0].evidence
-    assert "n3 ended by exit code 71" in ended
-    assert "n3 serves again" in back
+    assert "n3 exited with code 71 (twice)" in ended
+    assert "n3 restarted as pid (twice)" in back
 
 
 @pytest.mark.long

@@ -135,7 +135,7 @@ def test_processes_keep_preloaded_data_while_a_region_is_stopped(tmp_path: Path)
     for side in sides.values():
         assert side.problems == []
         assert "n2" in side.faults[0].evidence[0]
-        assert side.faults[0].evidence[0].endswith("ended with exit code 0")
+        assert side.faults[0].evidence[0].endswith("exited with code 0")
         counts = side.findings["durability"].counts
         assert (counts["acknowledged"], counts["lost"]) == (6, 0)
 

@@ -325,7 +325,7 @@ def test_a_node_that_refuses_a_link_fault_raises_an_error() -> None:
         raise ControlFailed(node, "SetLinkFaults", _Refused())
 
     cluster.control.ask = refuse  # type: ignore[method-assign]
-    with pytest.raises(ControlFailed, match="SetLinkFaults of n1"):
+    with pytest.raises(ControlFailed, match="SetLinkFaults call to n1 failed"):
         asyncio.run(link_faults(cluster).set_rules([LinkRule("n1", "n2", loss=1.0)]))
 
 

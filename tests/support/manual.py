@@ -36,7 +36,6 @@ from replication.backends.models import models
 from replication.backends.registry import LIKE, installed_backends, load_backend
 from replication.batch.sweeps import CONTROL
 from replication.cli import GROUPS, main
-from replication.cluster import detached
 from replication.engines.engine import Host
 from replication.formats.columns import ROLES
 from replication.fuzz import campaign
@@ -45,6 +44,7 @@ from replication.plan.fault_kinds import FaultKind
 from replication.plan.metrics import MEASURES, Better, Unit
 from replication.protocol import Backend, Family
 from replication.report import results_db
+from replication.service import state as cluster_state
 
 ROOT = Path(__file__).resolve().parents[2]
 DOCS = ROOT / "docs"
@@ -346,7 +346,7 @@ def format_rows() -> Iterator[str]:
         "`plan.json`": plan.FORMAT,
         "`results.db` (`PRAGMA user_version`)": results_db.SCHEMA_VERSION,
         "`campaigns/*.jsonl`": campaign.FORMAT,
-        "`spec.json` of a cluster that is up": detached.SPEC_FORMAT,
+        "`spec.json` of a cluster that is up": cluster_state.SPEC_FORMAT,
         "`store.log` of a node": store.MAGIC[-1],
         "`lab.lock`": catalogue.FORMAT,
     }

@@ -1,6 +1,6 @@
 """Allocates a loopback /24 address block and a port offset to each cluster.
 
-Node N of block K has the address 127.77.K.N. With network namespaces (``network``), that address is
+Node N of block K has the address 127.77.K.N. With network namespaces, that address is
 the same in all of them, so the addresses that a database advertises also work for its clients.
 Ports are a few thousand above the defaults, to avoid clashes with programs that listen on 0.0.0.0,
 as databases published by Docker do.
@@ -53,8 +53,8 @@ def take(ports: Iterable[int]) -> tuple[Street, socket.socket]:
             if all(_is_free(block.address(1), port + shift) for port in wanted):
                 return block, claim
         claim.close()
-        raise NoStreet(f"programs of this machine listen at all ports that {wanted} could have")
-    raise NoStreet(f"{len(NUMBERS)} clusters are up on this machine, and there is no more room")
+        raise NoStreet(f"ports {wanted} are in use on this machine at every offset in {SHIFTS}")
+    raise NoStreet(f"{len(NUMBERS)} clusters are running on this machine, the maximum; stop one")
 
 
 def _is_free(address: str, port: int) -> bool:

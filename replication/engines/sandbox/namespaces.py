@@ -1,6 +1,6 @@
 """A virtual network without root: a namespace per node, and a veth pair between any two.
 
-Where namespaces are unavailable, nodes share the host's network instead (``proxy``).
+Where namespaces are unavailable, nodes share the host's network instead (``partition_proxy``).
 
 Every node has its own address and port range. The runner also has a veth pair to every node, so it
 can reach a node that is partitioned from its peers. Neighbour entries are static instead of
@@ -166,7 +166,7 @@ class Network:
     async def _let_out(self, node: str) -> None:
         result = await run_to_end(*self.entrance(node), *LET_OUT)
         if result.code:
-            raise NodeFailed(node, f"the network of {node}: {result.complaint.strip()}")
+            raise NodeFailed(node, f"network setup of {node} failed: {result.complaint.strip()}")
 
     def _cables(self) -> Iterator[str]:
         nodes = list(self._numbers)
@@ -205,7 +205,7 @@ class Network:
             *(*self.entrance(node), *tool.split(), "-batch", "-"), given="\n".join(lines) + "\n"
         )
         if result.code:
-            raise NodeFailed(node, f"the network of {node}: {result.complaint.strip()}")
+            raise NodeFailed(node, f"network setup of {node} failed: {result.complaint.strip()}")
 
     # Faults.
 

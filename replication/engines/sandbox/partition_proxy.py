@@ -19,11 +19,11 @@ import re
 import socket
 import sys
 from collections import Counter
-from collections.abc import Coroutine, Iterable, Iterator, Sequence
+from collections.abc import Iterable, Iterator, Sequence
 from contextlib import closing, suppress
 from functools import partial
 from pathlib import Path
-from typing import Any, Final
+from typing import Final
 
 import msgspec
 import uvloop
@@ -31,11 +31,10 @@ import uvloop
 from replication.cluster.process import child_environment
 from replication.engines.engine import WORDS_MAX
 from replication.engines.sandbox.addresses import BOUND, DOOR, Street
-from replication.engines.service.client_proxy import Door, listening
+from replication.engines.sandbox.relay import BackgroundTasks, Listener, bind_socket, relay
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
 
-CHUNK_BYTES = 1 << 16
 LOOK_S = 0.05  # interval between connection attempts to a node that is down
 GONE: Final = ""  # a source that closed its connection before it was identified
 CLIENT: Final = "client"  # a source that is not a node
@@ -122,7 +121,7 @@ class Proxy:
             answer = await process.stdout.readline()
         if not answer:
             stderr = (await process.stderr.read()).decode().strip()
-            raise NodeFailed("", f"the proxy between the nodes ended: {stderr[-WORDS_MAX:]}")
+            raise NodeFailed("", f"the partition proxy exited: {stderr[-WORDS_MAX:]}")
         counts = msgspec.json.decode(answer, type=list[tuple[str, str, int]])
         return {(source, destination): count for source, destination, count in counts}
 
@@ -147,17 +146,18 @@ class _Arguments(msgspec.Struct):
 class _Links:
     """All links of the cluster, inside the proxy process."""
 
-    def __init__(self, given: _Arguments) -> None:
-        self._folder = f"{given.folder}/"
-        self._places = _places(given.nodes, given.street)
+    def __init__(self, arguments: _Arguments) -> None:
+        self._folder = f"{arguments.folder}/"
+        self._places = _places(arguments.nodes, arguments.street)
         self._doors = {
-            node: given.street.address(number, DOOR) for number, node in enumerate(given.nodes, 1)
+            node: arguments.street.address(number, DOOR)
+            for number, node in enumerate(arguments.nodes, 1)
         }
-        self._have_doors = frozenset(given.doors)
+        self._have_doors = frozenset(arguments.doors)
         self._cuts: dict[Link, asyncio.Event] = {}  # partitioned links; set when each heals
         self._kept: Counter[Link] = Counter()
-        self._resting: set[Door] = set()  # listeners whose nodes are down
-        self._tasks: set[asyncio.Task[None]] = set()
+        self._resting: set[Listener] = set()  # listeners whose nodes are down
+        self._tasks = BackgroundTasks()
 
     def cut(self, links: Iterable[Link]) -> list[tuple[str, str, int]]:
         """Partition exactly these links; return how often traffic was held back on each link."""
@@ -173,19 +173,14 @@ class _Links:
     async def listen(self, port: int) -> None:
         """Listen on ``port`` at the advertised address of each node."""
         for node, (advertised, _) in self._places.items():
-            Door(listening(advertised, port), port, node).open(self._enter)
+            Listener(bind_socket(advertised, port), port, node).open(self._enter)
 
-    def _enter(self, door: Door, client: socket.socket) -> None:
-        self._begin(self._join(door, client))
+    def _enter(self, listener: Listener, client: socket.socket) -> None:
+        self._tasks.spawn(self._join(listener, client))
 
-    def _begin(self, work: Coroutine[Any, Any, None]) -> None:
-        task = asyncio.create_task(work)
-        self._tasks.add(task)
-        task.add_done_callback(self._tasks.discard)
-
-    async def _join(self, door: Door, client: socket.socket) -> None:
+    async def _join(self, listener: Listener, client: socket.socket) -> None:
         """Relay an accepted connection to its node until both directions are closed."""
-        node, port = door.node, door.port
+        node, port = listener.node, listener.port
         try:
             caller = self._owner(client.getpeername(), client.getsockname())
         except OSError:  # the connection was reset before it could be inspected
@@ -207,45 +202,32 @@ class _Links:
             except OSError:  # the node is down
                 await self._passes(inbound)
                 if port in self._have_doors:
-                    self._begin(self._rest(door))
+                    self._tasks.spawn(self._rest(listener))
                 return
             with closing(node_writer):
                 await asyncio.gather(
-                    self._carry(outbound, reader, node_writer),
-                    self._carry(inbound, node_reader, writer),
+                    relay(reader, node_writer, partial(self._passes, outbound)),
+                    relay(node_reader, writer, partial(self._passes, inbound)),
                 )
 
-    async def _rest(self, door: Door) -> None:
+    async def _rest(self, listener: Listener) -> None:
         """Refuse connections until the node listens again or a link to it is partitioned."""
-        if door in self._resting:
+        if listener in self._resting:
             return
-        self._resting.add(door)
-        door.shut()
-        while all(door.node != destination for _, destination in self._cuts):
+        self._resting.add(listener)
+        listener.refuse_connections()
+        while all(listener.node != destination for _, destination in self._cuts):
             try:
-                _, writer = await asyncio.open_connection(self._places[door.node][1], door.port)
+                _, writer = await asyncio.open_connection(
+                    self._places[listener.node][1], listener.port
+                )
             except OSError:
                 await asyncio.sleep(LOOK_S)
             else:
                 writer.close()
                 break
-        door.open(self._enter)
-        self._resting.discard(door)
-
-    async def _carry(
-        self, link: Link, reader: asyncio.StreamReader, writer: asyncio.StreamWriter
-    ) -> None:
-        """Forward the data of one direction, then its EOF."""
-        with suppress(ConnectionError):
-            while data := await reader.read(CHUNK_BYTES):
-                await self._passes(link)
-                if writer.is_closing():
-                    return  # the receiver is gone; the reverse direction reports that
-                writer.write(data)
-                await writer.drain()
-        await self._passes(link)
-        if not writer.is_closing():
-            writer.write_eof()
+        listener.open(self._enter)
+        self._resting.discard(listener)
 
     async def _passes(self, link: Link) -> None:
         """Wait until ``link`` is not partitioned."""
@@ -308,10 +290,10 @@ def _target(link: str) -> str:
         return ""
 
 
-async def _serve(given: _Arguments) -> None:
-    links = _Links(given)
+async def _serve(arguments: _Arguments) -> None:
+    links = _Links(arguments)
     try:
-        for port in given.ports:
+        for port in arguments.ports:
             await links.listen(port)
     except OSError as error:  # another cluster may be using the address
         sys.exit(str(error))

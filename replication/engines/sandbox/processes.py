@@ -15,14 +15,13 @@ from pathlib import Path
 from typing import ClassVar
 
 from replication.cluster.cpu_contention import cpu_s, descendants
-from replication.cluster.process import process_state
+from replication.cluster.process import signal_and_confirm
 from replication.engines.engine import Host
 from replication.engines.sandbox.namespaces import namespaces
 from replication.system import Evidence, NodeFailed
 
 LOG_TAIL_LINES = 5
 STATE_CHANGE_S = 2.0  # a JVM has hundreds of threads to stop
-STATE_POLL_S = 0.001
 STOP_TIMEOUT_S = 30.0  # Cassandra flushes its memtables on shutdown
 # Runs a program as PID 1 of a new namespace: when it exits, the kernel kills its descendants.
 ALONE = ("unshare", "--pid", "--mount", "--fork", "--kill-child", "--mount-proc")
@@ -69,11 +68,11 @@ class DatabaseNode:
         """Start the programs; raise NodeFailed if the node has been released."""
         async with self._starting:
             if self._released:
-                raise NodeFailed(self.name, f"{self.name} is not started: its cluster was stopped")
+                raise NodeFailed(self.name, f"cannot start {self.name}: its cluster was stopped")
             await self._spawn(commands)
 
     async def _spawn(self, commands: Sequence[Sequence[str]]) -> None:
-        assert not self.is_running, f"{self.name} runs already"
+        assert not self.is_running, f"{self.name} is already running"
         await self.kill()  # any processes left from the previous start
         self._running, self._asked, self.paused = [], False, False
         with self.log.open("ab") as log:
@@ -99,7 +98,7 @@ class DatabaseNode:
 
     def words_of_end(self) -> str:
         """Return the message for an unexpected exit, with the last lines of the log."""
-        return f"node {self.name} ended by itself; see {self.log}{self.tail()}"
+        return f"node {self.name} exited unexpectedly; see {self.log}{self.tail()}"
 
     def tail(self) -> str:
         """Return the last lines of the log, each preceded by a line break.
@@ -136,7 +135,7 @@ class DatabaseNode:
             await self._end(signal.SIGKILL, pids)
         if not was_running:
             return Evidence(f"{self.name} was not running", False)
-        return Evidence(f"{self.name} (pid {pids[0]}) ended by SIGKILL", True)
+        return Evidence(f"{self.name} (pid {pids[0]}) was killed by SIGKILL", True)
 
     async def release(self) -> None:
         """Kill the node and delete all but its log: some databases preallocate 100 MB per node."""
@@ -158,9 +157,9 @@ class DatabaseNode:
                 await self._end(self._ends_by, parents)
         except TimeoutError:
             await self._end(signal.SIGKILL, self.pids())
-            message = f"did not end by itself within {STOP_TIMEOUT_S:g} s"
+            message = f"did not shut down within {STOP_TIMEOUT_S:g} s"
             return Evidence(f"{self.name} (pid {pids[0]}) {message}", False)
-        return Evidence(f"{self.name} (pid {pids[0]}) ended by itself when asked", True)
+        return Evidence(f"{self.name} (pid {pids[0]}) shut down gracefully", True)
 
     async def _end(self, number: signal.Signals, pids: Sequence[int]) -> None:
         """Send a signal to ``pids`` and wait until all of the node's programs have exited."""
@@ -174,42 +173,34 @@ class DatabaseNode:
     async def pause(self) -> Evidence:
         """Pause all processes with SIGSTOP, and confirm in /proc that they have stopped."""
         self.paused = self.is_running
-        return await self._change(signal.SIGSTOP, "TXZ", "stopped")
+        return await self._signal_and_confirm(signal.SIGSTOP)
 
     async def resume(self) -> Evidence:
         """Resume all processes with SIGCONT."""
         if not self.paused:
             return Evidence(f"{self.name} was not paused", True)
-        evidence = await self._change(signal.SIGCONT, "RSDIXZ", "running")
+        evidence = await self._signal_and_confirm(signal.SIGCONT)
         self.paused = False
         return evidence
 
-    async def _change(self, number: signal.Signals, wanted: str, name: str) -> Evidence:
-        if not self.is_running:
-            return Evidence(f"{self.name} was not running", False)
-        try:
-            async with asyncio.timeout(STATE_CHANGE_S):
-                # Repeat, since a process may have forked just before it stopped.
-                while pending := [
-                    pid for pid in self.pids() if process_state(pid) not in wanted + "XZ"
-                ]:
-                    self._signal(number, pending)
-                    await asyncio.sleep(STATE_POLL_S)
-        except TimeoutError:
-            return Evidence(f"{self.name} (pid {pending[0]}) is not {name}", False)
-        pids = self.pids()
-        many = f", {len(pids)} processes" if len(pids) > 1 else ""
-        return Evidence(f"{self.name} (pid {pids[0]}{many}) is {name}", True)
+    async def _signal_and_confirm(self, number: signal.Signals) -> Evidence:
+        return await signal_and_confirm(
+            self.name,
+            number,
+            lambda: self.pids() if self.is_running else [],
+            lambda pids: self._signal(number, pids),
+            STATE_CHANGE_S,
+        )
 
     def wipe(self) -> Evidence:
         """Delete all files of a node that is down, except its log."""
-        assert not self.is_running, "a running node's files are not taken away"
+        assert not self.is_running, "a running node's files are never deleted"
         size = 0
         for path in self.host.folder.iterdir():
             if path != self.log:
                 size += sum(file.stat().st_size for file in path.rglob("*") if file.is_file())
                 shutil.rmtree(path) if path.is_dir() else path.unlink()
-        return Evidence(f"the files of {self.name} ({size} bytes) are gone", size > 0)
+        return Evidence(f"the files of {self.name} ({size} bytes) were deleted", size > 0)
 
     def _signal(self, number: signal.Signals, pids: Sequence[int]) -> None:
         for pid in pids:

@@ -125,7 +125,7 @@ def test_failed_start_leaves_no_mounts_or_processes(
     monkeypatch.setenv("PATH", f"{program.parent}:{os.environ['PATH']}")
     chosen = api.load_scenario("power-cut", ["cluster.leader=etcd", *SHORT])
     side = api.run(chosen, (Family.LEADER,), runs=tmp_path / "runs").sides["leader"]
-    assert "ended by itself" in side.problems[0]
+    assert "exited unexpectedly (if the message is DatabaseNode's)" in side.problems[0]
     assert leftovers(tmp_path) == []
 
 

@@ -1,4 +1,4 @@
-"""Links between nodes that run side by side: who connects is found out, and a cut loses nothing."""
+"""The partition proxy identifies the source of a connection, and a partition loses no data."""
 
 import asyncio
 import socket
@@ -10,16 +10,16 @@ import pytest
 import uvloop
 
 from replication.engines.sandbox.partition_proxy import Proxy
-from replication.engines.service.client_proxy import RESET
+from replication.engines.sandbox.relay import LINGER_RESET
 from replication.plan.model import LinkRule
 from replication.system import Link, NodeFailed
 
 # Sends what it reads, and prints what it gets, until the connection ends.
-TALK = "exec 3<>/dev/tcp/$0/$1 4<&0; cat <&4 >&3 & exec cat <&3"
+NETCAT = "exec 3<>/dev/tcp/$0/$1 4<&0; cat <&4 >&3 & exec cat <&3"
 
 
-class Lab:
-    """n1 listens in this process; the others are processes of their own, which talk to it."""
+class ProxiedNodes:
+    """n1 listens in this process; the other nodes are subprocesses that connect to it."""
 
     def __init__(self, folder: Path) -> None:
         with socket.create_server(("127.0.0.1", 0)) as free:
@@ -27,24 +27,24 @@ class Lab:
         self.folder = folder
         self.proxy = Proxy(["n1", "n2", "n3"], folder, [self.port])
         self.server: asyncio.Server
-        self.reached: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]]
+        self.accepted: asyncio.Queue[tuple[asyncio.StreamReader, asyncio.StreamWriter]]
 
     async def start(self) -> None:
-        self.reached = asyncio.Queue()
+        self.accepted = asyncio.Queue()
         self.server = await asyncio.start_server(
-            lambda *ends: self.reached.put_nowait(ends), self.proxy.binds("n1"), self.port
+            lambda *ends: self.accepted.put_nowait(ends), self.proxy.binds("n1"), self.port
         )
         await self.proxy.start()
 
     @asynccontextmanager
-    async def talk(
+    async def connect_from(
         self, node: str
     ) -> AsyncIterator[tuple[asyncio.StreamReader, asyncio.StreamWriter]]:
-        """Let a process of ``node`` connect with n1; yield what it prints, and what it reads."""
+        """Connect a process of ``node`` to n1; yield its stdout and stdin."""
         place = self.folder / node / "data"
         place.mkdir(parents=True)
         process = await asyncio.create_subprocess_exec(
-            *("bash", "-c", TALK, self.proxy.address("n1"), str(self.port)),
+            *("bash", "-c", NETCAT, self.proxy.address("n1"), str(self.port)),
             stdin=asyncio.subprocess.PIPE,
             stdout=asyncio.subprocess.PIPE,
             cwd=place,
@@ -55,122 +55,122 @@ class Lab:
         process.stdin.close()
         await process.wait()
 
-    async def cut(self, *links: Link) -> None:
+    async def partition(self, *links: Link) -> None:
         await self.proxy.set_rules([LinkRule(*link, loss=1) for link in links])
 
-    async def kept(self, link: Link) -> None:
-        """Return once something was kept back on a link."""
+    async def wait_until_held_back(self, link: Link) -> None:
+        """Return once traffic was held back on a link."""
         while not (await self.proxy.struck("dropped", [link]))[link]:
             pass
 
 
-def in_lab(folder: Path, happens: Callable[[Lab], Awaitable[None]]) -> None:
+def run_with_proxy(folder: Path, scenario: Callable[[ProxiedNodes], Awaitable[None]]) -> None:
     async def run() -> None:
-        lab = Lab(folder)
-        await lab.start()
+        nodes = ProxiedNodes(folder)
+        await nodes.start()
         try:
-            await happens(lab)
+            await scenario(nodes)
         finally:
-            await lab.proxy.stop()
-            lab.server.close()
+            await nodes.proxy.stop()
+            nodes.server.close()
 
     uvloop.run(asyncio.wait_for(run(), 30))
 
 
-def test_one_direction_is_cut_and_what_was_sent_arrives_later(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        async with lab.talk("n2") as (printed, typed):
-            reader, writer = await lab.reached.get()
-            typed.write(b"before\n")
+def test_a_one_way_partition_delivers_the_data_after_it_heals(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        async with nodes.connect_from("n2") as (stdout, stdin):
+            reader, writer = await nodes.accepted.get()
+            stdin.write(b"before\n")
             assert await reader.readline() == b"before\n"
-            await lab.cut(("n2", "n1"))
-            typed.write(b"meanwhile\n")
+            await nodes.partition(("n2", "n1"))
+            stdin.write(b"meanwhile\n")
             arriving = asyncio.create_task(reader.readline())
-            await lab.kept(("n2", "n1"))
+            await nodes.wait_until_held_back(("n2", "n1"))
             writer.write(b"the other way\n")
-            assert await printed.readline() == b"the other way\n"
+            assert await stdout.readline() == b"the other way\n"
             assert not arriving.done()
-            await lab.cut()
+            await nodes.partition()
             assert await arriving == b"meanwhile\n"
             writer.close()
-            assert await printed.read() == b""
+            assert await stdout.read() == b""
 
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)
 
 
-def test_connections_are_cut_while_they_are_made(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        await lab.cut(("n2", "n1"), ("n1", "n2"))
-        async with lab.talk("n2") as (_, late), lab.talk("n3") as (_, soon):
-            await lab.kept(("n2", "n1"))
+def test_a_partition_holds_back_new_connections(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        await nodes.partition(("n2", "n1"), ("n1", "n2"))
+        async with nodes.connect_from("n2") as (_, late), nodes.connect_from("n3") as (_, soon):
+            await nodes.wait_until_held_back(("n2", "n1"))
             soon.write(b"n3\n")
-            reader, writer = await lab.reached.get()
+            reader, writer = await nodes.accepted.get()
             assert await reader.readline() == b"n3\n"
             writer.close()
-            assert lab.reached.empty()
-            await lab.cut()
+            assert nodes.accepted.empty()
+            await nodes.partition()
             late.write(b"n2\n")
-            reader, writer = await lab.reached.get()
+            reader, writer = await nodes.accepted.get()
             assert await reader.readline() == b"n2\n"
             writer.close()
 
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)
 
 
-def test_who_has_gone_before_it_was_known_may_have_been_cut_off(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        await lab.cut(("n2", "n1"))
-        _, writer = await asyncio.open_connection(lab.proxy.address("n1"), lab.port)
+def test_a_source_that_closes_before_it_is_identified_counts_as_partitioned(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        await nodes.partition(("n2", "n1"))
+        _, writer = await asyncio.open_connection(nodes.proxy.address("n1"), nodes.port)
         writer.close()
-        await lab.kept(("", "n1"))
-        assert lab.reached.empty()
+        await nodes.wait_until_held_back(("", "n1"))
+        assert nodes.accepted.empty()
 
-    in_lab(tmp_path, happens)
-
-
-def test_a_node_that_is_down_lets_nobody_wait(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        lab.server.close()
-        async with lab.talk("n2") as (printed, _):
-            assert await printed.read() == b""
-
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)
 
 
-def test_the_end_of_a_connection_does_not_get_through_a_cut(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        async with lab.talk("n2") as (printed, _):
-            _, writer = await lab.reached.get()
-            await lab.cut(("n1", "n2"))
+def test_a_connection_to_a_node_that_is_down_closes_at_once(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        nodes.server.close()
+        async with nodes.connect_from("n2") as (stdout, _):
+            assert await stdout.read() == b""
+
+    run_with_proxy(tmp_path, scenario)
+
+
+def test_a_partition_holds_back_eof(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        async with nodes.connect_from("n2") as (stdout, _):
+            _, writer = await nodes.accepted.get()
+            await nodes.partition(("n1", "n2"))
             writer.close()
-            heard = asyncio.create_task(printed.read())
-            await lab.kept(("n1", "n2"))
-            assert not heard.done()
-            await lab.cut()
-            assert await heard == b""
+            received = asyncio.create_task(stdout.read())
+            await nodes.wait_until_held_back(("n1", "n2"))
+            assert not received.done()
+            await nodes.partition()
+            assert await received == b""
 
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)
 
 
-def test_a_second_cluster_is_told_that_there_is_one(tmp_path: Path) -> None:
-    async def happens(lab: Lab) -> None:
-        second = Proxy(["n1"], tmp_path, [lab.port])
+def test_a_second_proxy_on_the_same_address_fails_to_start(tmp_path: Path) -> None:
+    async def scenario(nodes: ProxiedNodes) -> None:
+        second = Proxy(["n1"], tmp_path, [nodes.port])
         with pytest.raises(NodeFailed, match="Address already in use"):
             await second.start()
         await second.stop()
 
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)
 
 
-def test_who_has_reset_a_connection_at_once_holds_nobody_up(tmp_path: Path) -> None:
-    """Hundreds of complaints filled the standard error of the proxy, which nobody reads."""
+def test_immediately_reset_connections_do_not_block_the_proxy(tmp_path: Path) -> None:
+    """Hundreds of warnings would fill the proxy's stderr pipe and block it."""
 
-    async def happens(lab: Lab) -> None:
-        lab.server.close()
-        place = lab.proxy.address("n1"), lab.port
+    async def scenario(nodes: ProxiedNodes) -> None:
+        nodes.server.close()
+        place = nodes.proxy.address("n1"), nodes.port
         for _ in range(600):
             with socket.create_connection(place, timeout=5) as client:
-                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, RESET)
-        await lab.cut()
+                client.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, LINGER_RESET)
+        await nodes.partition()
 
-    in_lab(tmp_path, happens)
+    run_with_proxy(tmp_path, scenario)

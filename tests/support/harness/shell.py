@@ -1,4 +1,4 @@
-"""A cluster that is up, and commands on it as a shell gives them."""
+"""Runs command lines against a running cluster, as a user would in a shell."""
 
 from collections.abc import Iterator
 from contextlib import contextmanager
@@ -10,7 +10,7 @@ from replication.cli import main
 
 
 class Shell:
-    """Runs commands on one folder of runs."""
+    """Runs commands with one folder as ``--out``."""
 
     def __init__(self, folder: Path) -> None:
         self.folder = folder

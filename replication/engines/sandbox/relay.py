@@ -1,0 +1,123 @@
+"""Listeners and the TCP relay loop that the client proxy and the partition proxy share."""
+
+import asyncio
+import contextlib
+import socket
+import struct
+from collections.abc import Awaitable, Callable, Coroutine
+from typing import Any
+
+CHUNK_BYTES = 1 << 16
+LISTEN_BACKLOG = 256
+LINGER_RESET = struct.pack("ii", 1, 0)  # SO_LINGER value: close with a TCP reset
+
+
+def bind_socket(host: str, port: int) -> socket.socket:
+    """Return a bound socket, which starts listening in ``Listener.open``.
+
+    It can be reopened only if it was bound to an explicit port, not to port 0.
+    """
+    sock = socket.socket()
+    sock.setsockopt(socket.SOL_SOCKET, socket.SO_REUSEADDR, 1)
+    try:
+        sock.bind((host, port))
+    except OSError:
+        sock.close()
+        raise
+    return sock
+
+
+class Listener:
+    """A proxy's listening socket for one port of one node. It can refuse connections for a time."""
+
+    def __init__(self, sock: socket.socket, port: int, node: str) -> None:
+        self.port = port
+        self.node = node
+        self._socket = sock
+        self._socket.setblocking(False)
+        self._is_open = False
+
+    def open(self, on_accept: Callable[["Listener", socket.socket], None]) -> None:
+        """Start accepting connections; ``on_accept`` is called with each one."""
+        if self._is_open:
+            return
+
+        def accept() -> None:
+            with contextlib.suppress(BlockingIOError, ConnectionError):  # the client has gone
+                client, _ = self._socket.accept()
+                client.setsockopt(socket.IPPROTO_TCP, socket.TCP_NODELAY, 1)
+                on_accept(self, client)
+
+        self._socket.listen(LISTEN_BACKLOG)
+        asyncio.get_running_loop().add_reader(self._socket.fileno(), accept)
+        self._is_open = True
+
+    def refuse_connections(self) -> None:
+        """Refuse connections, like a closed port, until ``open`` is called again."""
+        if self._is_open:
+            asyncio.get_running_loop().remove_reader(self._socket.fileno())
+            self._socket.shutdown(socket.SHUT_RDWR)
+            self._is_open = False
+
+    def close(self) -> None:
+        """Close the socket permanently."""
+        self.refuse_connections()
+        self._socket.close()
+
+
+class BackgroundTasks:
+    """Keeps references to running tasks, which the event loop alone does not."""
+
+    def __init__(self) -> None:
+        self._tasks: set[asyncio.Task[None]] = set()
+
+    def spawn(self, coroutine: Coroutine[Any, Any, None]) -> asyncio.Task[None]:
+        """Run ``coroutine`` as a task."""
+        task = asyncio.create_task(coroutine)
+        self._tasks.add(task)
+        task.add_done_callback(self._tasks.discard)
+        return task
+
+    async def cancel_all(self) -> None:
+        """Cancel all tasks and wait until they have ended."""
+        for task in self._tasks:
+            task.cancel()
+        await asyncio.gather(*self._tasks, return_exceptions=True)
+
+
+async def relay(
+    reader: asyncio.StreamReader,
+    writer: asyncio.StreamWriter,
+    wait_for_link: Callable[[], Awaitable[object]],
+    inspect: Callable[[bytes], Awaitable[bool]] | None = None,
+) -> None:
+    """Forward one direction of a connection: its data, then its EOF, also after a reset.
+
+    ``wait_for_link`` is awaited before anything is forwarded, so it can hold traffic back.
+    ``inspect`` sees each chunk before that; if it returns False, the rest is replaced by the EOF.
+    """
+    with contextlib.suppress(ConnectionError):
+        while data := await reader.read(CHUNK_BYTES):
+            if inspect is not None and not await inspect(data):
+                break
+            await wait_for_link()
+            await send_data(writer, data)
+    await wait_for_link()
+    if not writer.is_closing():
+        writer.write_eof()
+
+
+async def send_data(writer: asyncio.StreamWriter, data: bytes) -> None:
+    """Send ``data``; raise ConnectionError if the peer is gone (uvloop raises RuntimeError)."""
+    if writer.is_closing():
+        raise ConnectionResetError
+    writer.write(data)
+    await writer.drain()
+
+
+def reset_connection(writer: asyncio.StreamWriter) -> None:
+    """Abort a connection with a TCP reset, as a kernel does for an unknown connection."""
+    sock = writer.get_extra_info("socket")
+    if sock is not None and not writer.is_closing():
+        sock.setsockopt(socket.SOL_SOCKET, socket.SO_LINGER, LINGER_RESET)
+    writer.transport.abort()

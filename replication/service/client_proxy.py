@@ -1,0 +1,204 @@
+"""TCP proxy between applications and the nodes of a cluster.
+
+A socket stays in the network namespace in which it was created. So the process that starts a
+cluster binds the sockets outside and passes them to the daemon inside, which accepts connections
+and forwards each to a node. Each node has a listener, and one more leads to the current leader.
+
+Clients see what they would see from a real machine: a dead node refuses connections, a paused node
+accepts them and stays silent, and a connection whose node has died is closed, then reset when the
+client next sends on it.
+"""
+
+import asyncio
+import contextlib
+import socket
+from collections.abc import Awaitable, Callable, Sequence
+from dataclasses import dataclass
+from typing import Protocol
+
+from replication.engines.sandbox.relay import BackgroundTasks, Listener, relay, reset_connection
+from replication.service.messages import LEADER
+from replication.service.timeline import ClientConnection, Timeline
+
+
+class NodeStates(Protocol):
+    """The part of ``replication.system.System`` that the proxy needs."""
+
+    def is_running(self, node: str) -> bool:
+        """Return whether the node's process exists, paused or not."""
+
+    def is_up(self, node: str) -> bool:
+        """Return whether the node can respond."""
+
+
+@dataclass(frozen=True, slots=True)
+class KillTrigger:
+    """Kills a node once it has executed a matching request, so that the response is lost."""
+
+    text: bytes  # upper-case bytes to look for in requests
+    node: str  # or LEADER
+    kill: Callable[[str], Awaitable[None]]
+
+
+class ClientProxy:
+    """The client proxy of one cluster, with all its listeners. Needs a running event loop."""
+
+    def __init__(
+        self,
+        listeners: Sequence[Listener],
+        nodes: Sequence[str],
+        states: NodeStates,
+        timeline: Timeline,
+        node_address: Callable[[str, int], tuple[str, int]],
+        is_response: Callable[[bytes], bool],
+        *,
+        has_leader: bool = True,
+    ) -> None:
+        """The first listener has the data port; other ports lead to monitors such as Sentinel.
+
+        ``node_address`` maps a node and a listener's port to the node's own host and port.
+        ``is_response`` distinguishes a response from protocol overhead. Without ``has_leader``, the
+        leader's listener forwards to any node that is up.
+        """
+        self._listeners = listeners
+        self._nodes = nodes
+        self._states = states
+        self._timeline = timeline
+        self._node_address = node_address
+        self._is_response = is_response
+        self._has_leader = has_leader
+        self._trigger: KillTrigger | None = None
+        self._matched: ClientConnection | None = None  # matched the trigger; awaits its response
+        self._link_up = asyncio.Event()  # cleared while clients are partitioned from the nodes
+        self._link_up.set()
+        self._updated = asyncio.Event()  # set and replaced by ``update_listeners``
+        self._tasks = BackgroundTasks()
+        self._is_closed = False
+
+    def arm(self, trigger: KillTrigger) -> None:
+        """Set a trigger that kills its node on the next matching request."""
+        self._trigger = trigger
+
+    def disarm(self) -> KillTrigger | None:
+        """Remove the trigger; return it if it has not fired."""
+        unfired, self._trigger, self._matched = self._trigger, None, None
+        return unfired
+
+    def partition_clients(self) -> None:
+        """Partition all clients from all nodes until ``heal``."""
+        self._link_up.clear()
+
+    def heal(self) -> None:
+        """End the partition between clients and nodes."""
+        self._link_up.set()
+
+    def update_listeners(self) -> None:
+        """Open or close each listener to match the current nodes and leader."""
+        if self._is_closed:
+            return
+        for listener in self._listeners:
+            node = self._target_node(listener)
+            if node and self._states.is_running(node):
+                listener.open(self._on_accept)
+            else:
+                listener.refuse_connections()
+        self._updated.set()
+        self._updated = asyncio.Event()
+
+    def _target_node(self, listener: Listener) -> str:
+        return self.default_node if listener.node == LEADER else listener.node
+
+    @property
+    def default_node(self) -> str:
+        """The leader, or any node that is up if the cluster is leaderless; "" if there is none."""
+        if self._has_leader:
+            return self._timeline.leader
+        return next(filter(self._states.is_up, self._nodes), "")
+
+    def _on_accept(self, listener: Listener, client: socket.socket) -> None:
+        self._tasks.spawn(self._relay_connection(listener, client))
+
+    async def _relay_connection(self, listener: Listener, client: socket.socket) -> None:
+        """Relay a client connection to a node until both directions are closed."""
+        reader, writer = await asyncio.open_connection(sock=client)
+        with contextlib.closing(writer):
+            await self._link_up.wait()
+            node = self._target_node(listener)
+            while listener.node == LEADER and node and not self._states.is_up(node):
+                await self._updated.wait()  # it is paused: another node may lead soon
+                node = self._target_node(listener)
+            try:
+                if not node:
+                    raise ConnectionRefusedError
+                address = self._node_address(node, listener.port)
+                node_reader, node_writer = await asyncio.open_connection(*address)
+            except OSError:  # there is no leader, or the node is down
+                reset_connection(writer)
+                return
+            connection = ClientConnection(node, listener.port == self._listeners[0].port)
+            with contextlib.closing(node_writer):
+                requests = self._tasks.spawn(
+                    self._relay_requests(connection, reader, writer, node_writer)
+                )
+                await self._relay_responses(connection, node_reader, writer)
+                self._timeline.record_close(connection)
+                await requests
+
+    async def _relay_requests(
+        self,
+        connection: ClientConnection,
+        reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+        node_writer: asyncio.StreamWriter,
+    ) -> None:
+        """Forward a client's requests to the node, and match them against the trigger."""
+        tail = b""
+
+        async def inspect(data: bytes) -> bool:
+            nonlocal tail
+            if connection.closed_ns is not None:
+                self._timeline.record_send_after_close(connection)
+                reset_connection(writer)
+                return False
+            await self._link_up.wait()
+            if self._trigger is not None and self._matched is None:
+                tail = self._match_trigger(connection, self._trigger, tail + data.upper())
+            return True
+
+        # The EOF after a reset matters: the client's transaction would otherwise keep its locks.
+        await relay(reader, node_writer, self._link_up.wait, inspect)
+
+    def _match_trigger(
+        self, connection: ClientConnection, trigger: KillTrigger, data: bytes
+    ) -> bytes:
+        """Search ``data`` for the trigger's text; return the tail, where a match may begin."""
+        target = self._timeline.leader if trigger.node == LEADER else trigger.node
+        if connection.node == target and trigger.text in data:
+            self._matched = connection
+        return data[-len(trigger.text) + 1 :] if len(trigger.text) > 1 else b""
+
+    async def _relay_responses(
+        self,
+        connection: ClientConnection,
+        node_reader: asyncio.StreamReader,
+        writer: asyncio.StreamWriter,
+    ) -> None:
+        """Forward a node's responses; if the trigger fires, kill the node instead."""
+
+        async def inspect(data: bytes) -> bool:
+            is_match = connection is self._matched and self._is_response(data)
+            if is_match and (trigger := self.disarm()):
+                await trigger.kill(connection.node)
+                return False
+            await self._link_up.wait()
+            self._timeline.record_response(connection)
+            return True
+
+        await relay(node_reader, writer, self._link_up.wait, inspect)
+
+    async def close(self) -> None:
+        """Close all listeners and connections."""
+        self._is_closed = True
+        for listener in self._listeners:
+            listener.close()
+        await self._tasks.cancel_all()

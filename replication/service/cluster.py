@@ -1,0 +1,399 @@
+"""Fault injection and healing for a long-running cluster, on any ``replication.system.System``."""
+
+import asyncio
+import logging
+import socket
+from collections.abc import AsyncIterator, Awaitable, Callable, Iterable, Mapping, Sequence
+from contextlib import asynccontextmanager
+
+from replication.client.session import Attempt
+from replication.engines.sandbox.relay import Listener
+from replication.errors import ConfigError
+from replication.node.messages import fill
+from replication.plan.model import LinkRule
+from replication.protocol import MILLISECOND_NS, NodeId
+from replication.service.client_proxy import ClientProxy, KillTrigger
+from replication.service.deployment import Deployment
+from replication.service.messages import CLIENTS, FOLLOWER, LEADER, DaemonConfig, Request
+from replication.service.timeline import Timeline
+from replication.system import Evidence, NodeFailed
+from replication.tasks import even_if_one_fails
+from replication.v1 import event_pb2, storage_pb2
+
+HEAL_POLL_INTERVAL_S = 0.02
+
+log = logging.getLogger(__name__)
+
+
+def highest_term_leader(roles: Mapping[NodeId, event_pb2.RoleChanged]) -> NodeId:
+    """Return the leader with the highest term, or "" if there is none.
+
+    A partitioned former leader may still report itself as leader, in a lower term.
+    """
+    leaders = [
+        (state.term, node) for node, state in roles.items() if state.role == event_pb2.ROLE_LEADER
+    ]
+    return max(leaders)[1] if leaders else ""
+
+
+class ManagedCluster:
+    """A cluster, its client proxy and its fault commands. Needs a running event loop."""
+
+    def __init__(self, config: DaemonConfig, deployment: Deployment) -> None:
+        self._nodes = config.nodes
+        self._deployment = deployment
+        self._system = deployment.system
+        self._traits = deployment.traits
+        self._timeline = Timeline(self._system.clock.now_ns, self._traits.expiry_note)
+        listeners = [
+            Listener(socket.socket(fileno=listener.descriptor), listener.port, listener.node)
+            for listener in config.listeners
+        ]
+        self._has_proxy = bool(listeners)
+        self._proxy = ClientProxy(
+            listeners,
+            self._nodes,
+            self._system,
+            self._timeline,
+            deployment.node_address,
+            deployment.is_response,
+            has_leader=self._traits.has_leader,
+        )
+        self._failed_leader = ""  # a leader affected by a fault since the last heal
+        self._isolated: list[NodeId] = []  # one side of the current network partition
+        self._fault_lock = asyncio.Lock()
+        self._heal_count = 0
+        self._waiting_for = ""  # the latest reason why healing has not finished
+
+    async def start(self) -> None:
+        """Start the nodes; return when the client proxy accepts connections."""
+        await self._deployment.start()
+        await self._refresh()
+
+    async def monitor(self) -> None:
+        """Track leader changes and node failures until cancelled."""
+        while True:
+            await self._refresh()
+            await asyncio.sleep(self._traits.poll_interval_s)
+
+    async def _refresh(self) -> None:
+        """Bring the timeline and the client proxy up to date with the nodes."""
+        roles = await self._deployment.roles()
+        running = {node: role for node, role in roles.items() if self._system.is_running(node)}
+        self._timeline.set_leader(highest_term_leader(running))
+        while self._system.failures:
+            failure = self._system.failures.pop(0)
+            log.warning("%s", failure)
+            node = failure.node
+            self._timeline.add_event(f"{node} exited unexpectedly" if node else str(failure))
+        self._proxy.update_listeners()
+
+    async def stop(self) -> None:
+        """Stop the client proxy and the nodes, also after a failed start."""
+        await self._proxy.close()
+        await self._system.stop()
+
+    # Requests.
+
+    async def handle(self, request: Request) -> object:
+        """Execute one request and return its result. Faults are injected one at a time."""
+        match request.action:
+            case "status":
+                statuses = await self._deployment.statuses(request.timeout_s)
+                return {node: status.SerializeToString() for node, status in statuses.items()}
+            case "processes":
+                return self._deployment.processes()
+            case "leader":
+                await self._refresh()
+                return self._timeline.leader
+            case "timeline":
+                return self._timeline.format_report()
+            case "operate":
+                return await self._perform_operation(request)
+        async with self._fault_lock:
+            await self._deployment.sync_processes()
+            await self._refresh()
+            try:
+                return await self._handle_fault(request)
+            finally:
+                await self._deployment.sync_processes()
+
+    async def _handle_fault(self, request: Request) -> object:
+        system = self._system
+        match request.action:
+            case "kill" if request.trigger_text:
+                return self._arm_kill_trigger(request.nodes, request.trigger_text)
+            case "kill":
+                return await self._inject(request.nodes, system.kill, "was killed")
+            case "stop":
+                return await self._inject(request.nodes, system.terminate, "was shut down")
+            case "pause":
+                return await self._inject(request.nodes, system.pause, "was paused")
+            case "resume":
+                nodes = self._resolve_running(request.nodes)
+                unpaused = [f"{node} was not paused" for node in nodes if system.is_up(node)]
+                return [*await self._resume_nodes(nodes), *unpaused]
+            case "partition" if request.nodes == [CLIENTS]:
+                return self._partition_clients()
+            case "partition":
+                return await self._partition_nodes(self._resolve_targets(request.nodes))
+            case "start":
+                return await self._restart_nodes(request.nodes)
+            case "heal":
+                return await self._heal()
+            case "reset":
+                return await self._reset(request.script)
+        raise AssertionError(f"{request.action} is not a fault action")
+
+    async def _perform_operation(self, request: Request) -> bytes:
+        """Read or write a key on one node; return a serialized PipelineResult."""
+        operation = storage_pb2.PipelineOperation.FromString(request.operation)
+        body = getattr(operation, str(operation.WhichOneof("request")))
+        (node,) = request.nodes
+        attempt = Attempt(node, body, operation.timeout_ms * MILLISECOND_NS, 0)
+        result = storage_pb2.PipelineResult()
+        fill(result, await self._deployment.perform(attempt))
+        return result.SerializeToString()
+
+    # Targets.
+
+    def _resolve_targets(self, names: Iterable[str]) -> list[NodeId]:
+        """Resolve node names and roles to nodes; raise ConfigError with all that don't resolve."""
+        resolved: list[NodeId] = []
+        problems = []
+        leader = self._timeline.leader
+        followers = [node for node in self._nodes if node != leader and self._system.is_up(node)]
+        known = f"the nodes are {', '.join(self._nodes)}"
+        for name in names:
+            candidates = [node for node in followers if node not in resolved]
+            if name == LEADER and not leader:
+                when = " at the moment" if self._traits.has_leader else ""
+                problems.append(f"{self._traits.title} has no leader{when}; {known}")
+            elif name == FOLLOWER and not candidates:
+                problems.append(f"no follower is available at the moment; {known}")
+            elif name in (LEADER, FOLLOWER):
+                resolved.append(leader if name == LEADER else candidates[-1])
+            elif name in self._nodes:
+                resolved.append(name)
+            else:
+                problems.append(f"unknown node {name!r}; {known}")
+        if problems:
+            raise ConfigError(problems)
+        return list(dict.fromkeys(resolved))
+
+    def _resolve_running(self, names: Iterable[str]) -> list[NodeId]:
+        """Like ``_resolve_targets``, but also raise ConfigError for nodes that are down."""
+        nodes = self._resolve_targets(names)
+        if down := [node for node in nodes if not self._system.is_running(node)]:
+            raise ConfigError([f"{node} is not running" for node in down])
+        return nodes
+
+    def _down_nodes(self) -> list[NodeId]:
+        return [node for node in self._nodes if not self._system.is_running(node)]
+
+    def _node_labels(self, nodes: Iterable[NodeId]) -> dict[NodeId, str]:
+        """Return each node's name, followed by its PID if that is known."""
+        pids = {node: process.pid for node, process in self._deployment.processes().items()}
+        return {node: f"{node} (pid {pids[node]})" if pids.get(node) else node for node in nodes}
+
+    def _record_change(self, node: NodeId, label: str, change: str) -> str:
+        """Add a node's change to the timeline and the log; return it as a line for the user."""
+        self._timeline.add_event(f"{node} {change}")
+        log.info("%s %s", label, change)
+        return f"{label} {change}"
+
+    # Faults.
+
+    async def _inject(
+        self,
+        names: Sequence[str],
+        fault: Callable[[NodeId], Awaitable[Evidence]],
+        change: str,
+        occasion: str = "",
+    ) -> list[str]:
+        """Inject a fault into nodes; raise NodeFailed unless it took effect.
+
+        ``change`` describes it ("was killed"), and ``occasion`` the trigger that timed it, if any.
+        """
+        labels = self._node_labels(self._resolve_running(names))
+        for node in labels:
+            self._record_fault_start(node, change, occasion)
+        for evidence in await even_if_one_fails(map(fault, labels)):
+            if not evidence.shown:
+                raise NodeFailed("", evidence.words)
+        self._proxy.update_listeners()
+        return [self._record_change(node, label, change) for node, label in labels.items()]
+
+    def _record_fault_start(self, node: NodeId, change: str, occasion: str = "") -> None:
+        """Record that a fault is about to affect a node, which may be the leader."""
+        self._timeline.record_fault(node, change, occasion)
+        if node == self._timeline.leader:
+            self._failed_leader = node
+
+    def _arm_kill_trigger(self, names: Sequence[str], text: str) -> list[str]:
+        """Kill a node once it has executed a client request that contains ``text``."""
+        if len(names) != 1:
+            raise ConfigError([f'at="{text}" kills one node, but {len(names)} were given'])
+        (target,) = names
+        if target != LEADER or not self._traits.has_leader:  # the leader is resolved when it fires
+            [target] = self._resolve_targets([target])
+        heal_count = self._heal_count
+
+        async def kill(node: NodeId) -> None:
+            async with self._fault_lock:
+                if heal_count == self._heal_count:  # otherwise a heal has cancelled this trigger
+                    occasion = f"after executing {text}, before your application got the response"
+                    await self._inject([node], self._system.kill, "was killed", occasion)
+
+        self._proxy.arm(KillTrigger(text.encode().upper(), target, kill))
+        return []
+
+    def _partition_clients(self) -> list[str]:
+        if not self._has_proxy:
+            reason = f"they connect to the nodes of {self._traits.title} directly"
+            raise ConfigError([f"cannot partition the clients: {reason}, not through a proxy"])
+        self._proxy.partition_clients()
+        self._timeline.set_clients_partitioned(True)
+        self._timeline.add_event("your application was partitioned from all nodes")
+        return [f"clients partitioned from {', '.join(self._nodes)}"]
+
+    async def _partition_nodes(self, nodes: list[NodeId]) -> list[str]:
+        others = [node for node in self._nodes if node not in nodes]
+        if not others:
+            problem = f"cannot partition {', '.join(nodes)}: no node would be on the other side"
+            raise ConfigError([problem])
+        for node in nodes:
+            self._record_fault_start(node, "was partitioned")
+        await self._set_partition(nodes)
+        line = f"{', '.join(nodes)} partitioned from {', '.join(others)}"
+        self._timeline.add_event(line)
+        log.info("%s", line)
+        return [line]
+
+    async def _set_partition(self, nodes: list[NodeId]) -> None:
+        """Block the links between ``nodes`` and the others, replacing any earlier partition."""
+        others = [node for node in self._nodes if node not in nodes]
+        pairs = [(node, other) for node in nodes for other in others]
+        links = [link for node, other in pairs for link in ((node, other), (other, node))]
+        if nodes:  # set first, so that a heal removes a partition that was applied only in part
+            self._isolated = nodes
+        await self._system.set_links([LinkRule(*link, loss=1.0) for link in links])
+        self._isolated = nodes
+        self._timeline.set_isolated(nodes)
+
+    # Healing.
+
+    async def _resume_nodes(self, nodes: Iterable[NodeId]) -> list[str]:
+        """Resume those of ``nodes`` that are paused."""
+        system = self._system
+        paused = [node for node in nodes if system.is_running(node) and not system.is_up(node)]
+        lines = []
+        for node, label in self._node_labels(paused).items():
+            await system.resume(node)
+            lines.append(self._record_change(node, label, "was resumed"))
+        return lines
+
+    async def _restart_nodes(self, names: Sequence[str]) -> list[str]:
+        """Start the named nodes, by default all that are down."""
+        nodes = self._resolve_targets(names) or self._down_nodes()
+        if not nodes:
+            raise ConfigError(["all nodes are already running"])
+        if running := [node for node in nodes if self._system.is_running(node)]:
+            raise ConfigError([f"{node} is already running" for node in running])
+        lines, failures = await self._try_to_start(nodes)
+        if failures:
+            raise NodeFailed("", "\n".join(failures))
+        return lines
+
+    async def _try_to_start(self, nodes: Sequence[NodeId]) -> tuple[list[str], list[str]]:
+        """Start nodes concurrently; return a line for each that started, and for each failure."""
+
+        async def start(node: NodeId) -> str:
+            await self._system.start_node(node)
+            self._proxy.update_listeners()
+            return self._record_change(node, self._node_labels([node])[node], "was restarted")
+
+        results = await asyncio.gather(*map(start, nodes), return_exceptions=True)
+        lines, failures = [], []
+        for node, result in zip(nodes, results, strict=True):
+            if isinstance(result, str):
+                lines.append(result)
+            else:
+                failures.append(f"{node} did not start: {result}")
+        return lines, failures
+
+    async def _heal(self) -> list[str]:
+        """Undo all faults; return when all nodes serve and agree on the leader."""
+        unfired = self._proxy.disarm()
+        self._heal_count += 1
+        self._proxy.heal()
+        self._timeline.set_clients_partitioned(False)
+        lines: list[str] = []
+        async with self._healing_deadline():
+            await self._wait_for_failover()
+            if self._isolated:
+                await self._set_partition([])
+                lines.append("the network partition was healed")
+            lines += await self._resume_nodes(self._nodes)
+            while down := self._down_nodes():
+                started, failures = await self._try_to_start(down)
+                lines += started
+                self._waiting_for = "\n".join(failures)
+                if failures and not self._traits.retries_node_start:
+                    raise NodeFailed("", self._waiting_for)
+            await self._wait_until_ready()
+        if lines:
+            self._timeline.add_event("all nodes are serving again")
+        if unfired is not None:
+            request = f"a request that contains {unfired.text.decode()}"
+            raise ConfigError([f"no node was killed: {unfired.node} never answered {request}"])
+        return [*lines, "all nodes are serving"]
+
+    @asynccontextmanager
+    async def _healing_deadline(self) -> AsyncIterator[None]:
+        """Raise NodeFailed, with the latest reason, if the block takes too long."""
+        timeout_s = self._traits.heal_timeout_s
+        self._waiting_for = "a node did not respond"
+        try:
+            async with asyncio.timeout(timeout_s):
+                yield
+        except TimeoutError:
+            message = f"the cluster did not recover within {timeout_s:g} s: {self._waiting_for}"
+            raise NodeFailed("", message) from None
+
+    async def _wait_until_ready(self) -> None:
+        while reason := await self._deployment.not_ready_reason():
+            self._waiting_for = reason
+            await asyncio.sleep(HEAL_POLL_INTERVAL_S)
+        await self._refresh()
+
+    async def _wait_for_failover(self) -> None:
+        """Wait for a failover, if one is possible, so that the next leader is not down to timing.
+
+        A leader that comes back too early leads again, and the application notices little.
+        """
+        failed, self._failed_leader = self._failed_leader, ""
+        if not failed or not self._traits.heals_after_failover:
+            return
+        available = [
+            node for node in self._nodes if self._system.is_up(node) and node not in self._isolated
+        ]
+        # The old leader may already be back, and leading.
+        if failed in available or len(available) <= len(self._nodes) // 2:
+            return
+        self._waiting_for = f"no node has taken over from {failed}"
+        while self._timeline.leader in ("", failed):
+            await asyncio.sleep(HEAL_POLL_INTERVAL_S)
+            await self._refresh()
+
+    async def _reset(self, script: str) -> str:
+        """Heal all faults and erase the data for the next test; return the database's name."""
+        if script and not self._traits.accepts_script:
+            raise ConfigError([f"load: {self._traits.title} does not support loading a script"])
+        self._proxy.disarm()
+        await self._heal()
+        database = await self._deployment.erase_data(self._proxy.default_node, script)
+        async with self._healing_deadline():
+            await self._wait_until_ready()
+        self._timeline.clear()
+        return database

@@ -1,0 +1,71 @@
+"""The operations that the cluster daemon needs in addition to those of a ``System``."""
+
+from collections.abc import Mapping
+from dataclasses import dataclass
+from typing import Protocol
+
+from replication.client.session import Attempt
+from replication.errors import OperationError
+from replication.protocol import NodeId, StorageResponse
+from replication.service.messages import ProcessInfo
+from replication.system import System
+from replication.v1 import control_pb2, event_pb2
+
+
+@dataclass(frozen=True, slots=True, kw_only=True)
+class DeploymentTraits:
+    """The properties of a cluster that change how the daemon treats it."""
+
+    title: str
+    has_leader: bool
+    poll_interval_s: float  # of ``roles``, between requests
+    heal_timeout_s: float
+    heals_after_failover: bool  # healing first waits until a failed leader has been replaced
+    retries_node_start: bool  # a node may fail to start only because its leader is down
+    accepts_script: bool = False  # ``erase_data`` can load initial data
+    expiry_note: str = ""  # one sentence on what expires when a client is unreachable
+
+
+class Deployment(Protocol):
+    """The nodes of a long-running cluster."""
+
+    traits: DeploymentTraits
+
+    @property
+    def system(self) -> System:
+        """The nodes, for fault injection."""
+
+    async def start(self) -> None:
+        """Start the nodes; return when they serve, or raise NodeFailed."""
+
+    def node_address(self, node: NodeId, proxy_port: int) -> tuple[str, int]:
+        """Return the host and port to which the client proxy forwards a connection."""
+
+    def is_response(self, data: bytes) -> bool:
+        """Return whether bytes from a node are a response, not just protocol overhead."""
+
+    async def statuses(self, timeout_s: float) -> dict[NodeId, control_pb2.StatusResponse]:
+        """Return the status of each node that responds."""
+
+    async def roles(self) -> Mapping[NodeId, event_pb2.RoleChanged]:
+        """Return the role that each node last reported."""
+
+    async def not_ready_reason(self) -> str:
+        """Return why the cluster is not fully serving, or "" once it is and ``roles`` shows it."""
+
+    def processes(self) -> dict[NodeId, ProcessInfo]:
+        """Return the nodes' processes, if users can see and signal them."""
+
+    async def sync_processes(self) -> None:
+        """Adopt the effects of signals that users sent to nodes, and publish the current PIDs."""
+
+    async def perform(self, attempt: Attempt) -> StorageResponse | OperationError:
+        """Run one key-value operation on a node that has no gRPC API of its own."""
+
+    async def erase_data(self, leader: NodeId, script: str) -> str:
+        """Erase all data and run ``script``; return the name of the new database, or ""."""
+
+
+def role_from_status(status: control_pb2.NodeStatus) -> event_pb2.RoleChanged:
+    """Return the role, term and leader in a node's status."""
+    return event_pb2.RoleChanged(role=status.role, term=status.term, leader=status.leader)

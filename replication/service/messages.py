@@ -1,0 +1,77 @@
+"""Startup arguments, requests and replies of the cluster daemon."""
+
+from typing import Any, Final, Literal, TypeAlias
+
+import msgspec
+
+from replication.engines.sandbox.addresses import Street
+
+# Fault targets other than node names.
+LEADER: Final = "leader"
+FOLLOWER: Final = "follower"
+CLIENTS: Final = "clients"  # the links between all applications and all nodes
+
+Action: TypeAlias = Literal[
+    "status",
+    "processes",
+    "leader",
+    "timeline",
+    "operate",
+    "kill",
+    "stop",
+    "pause",
+    "resume",
+    "partition",
+    "start",
+    "heal",
+    "reset",
+]
+
+
+class ListenerConfig(msgspec.Struct):
+    """A socket of the client proxy, as a file descriptor, and its target node."""
+
+    descriptor: int
+    port: int
+    node: str  # or LEADER
+
+
+class DaemonConfig(msgspec.Struct):
+    """Startup arguments of the cluster daemon, passed on its command line."""
+
+    backend: str
+    nodes: list[str]
+    folder: str
+    control_socket: int  # file descriptor
+    # Of a real database, as in a scenario. A built-in protocol's are in the folder's spec file.
+    settings: dict[str, Any] = {}
+    address_block: Street | None = None  # None if there is no client proxy
+    listeners: list[ListenerConfig] = []
+    owner_pidfd: int | None = None  # of the process that a temporary cluster ends with
+
+
+class Request(msgspec.Struct):
+    """One command sent to the daemon's control socket."""
+
+    action: Action
+    nodes: list[str] = []
+    trigger_text: str = ""  # "kill": wait for a client request that contains this text
+    script: str = ""  # "reset": creates the initial data
+    operation: bytes = b""  # "operate": a PipelineOperation, for one node
+    timeout_s: float = 1.0  # "status": how long to wait for each node
+
+
+class Reply(msgspec.Struct, omit_defaults=True):
+    """The outcome of a request, or of the daemon's startup."""
+
+    result: Any = None
+    problems: list[str] = []  # why the request is invalid
+    error: str | None = None  # why a valid request failed
+
+
+class ProcessInfo(msgspec.Struct):
+    """The process of one node of a built-in protocol."""
+
+    address: str  # host:port of its gRPC server
+    pid: int | None  # None if the node is down
+    is_paused: bool

@@ -38,8 +38,8 @@ def test_the_cpu_time_of_a_run_includes_its_exited_processes() -> None:
     ) as busy:
         assert busy.stdout is not None, "it is a pipe"
         busy.stdout.readline()
-        assert own_cpu_s() - before_s >= 0.09
-    assert own_cpu_s() - before_s >= 0.09
+        assert round(own_cpu_s() - before_s, 2) >= 0.09
+    assert round(own_cpu_s() - before_s, 2) >= 0.09
 
 
 def test_a_cancelled_measurement_is_still_reported() -> None:

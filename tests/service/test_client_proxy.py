@@ -449,7 +449,7 @@ def test_a_cluster_with_two_leaders_is_not_serving() -> None:
         "n3": status(event_pb2.ROLE_FOLLOWER, 2, "n2"),
     }
     assert not_serving(statuses, statuses) == (
-        "not all follow one leader: some take n1 and others n2 for it"
+        "the nodes disagree on the leader: some follow n1 and others n2"
     )
     statuses["n1"] = status(event_pb2.ROLE_FOLLOWER, 2, "n2")
     assert not not_serving(statuses, statuses)
